@@ -1,5 +1,6 @@
 // A small university on a running stack, as the pictures of the portal show it: departments with people, DRVMs over several nodes
 // with programs that compute and wait in them, a node that is switched off, a request for more, an alert.
+// On request it also has a linux DRVM with a job that has run, which needs root and conda-forge.
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -66,6 +67,20 @@ const PROGRAMS = [
     node: 'node2',
   },
 ];
+/** It asks for far more memory than it uses, so that its page suggests less. */
+const JOB_SCRIPT = `#!/bin/bash
+#SBATCH --job-name=drift --mem=1G --time=30
+python3 -u - <<'END'
+import numpy as np
+random, runs = np.random.default_rng(1), []
+for size in (50, 100, 200, 400, 800):
+    p = np.full(3_000_000, 0.5)
+    for generation in range(50):
+        p = random.binomial(size, p) / size
+    runs.append(p)
+    print(f"N={size}: heterozygosity {np.mean(2 * p * (1 - p)):.4f}")
+END
+`;
 /** Nobody holds anything of it. */
 const SPARE_NODE = 'node5';
 export const NODES = 5;
@@ -124,16 +139,58 @@ async function giveItPast({ folder }) {
   }
 }
 
+async function untilSucceeded({ rest }, { id }) {
+  for (;;) {
+    const { state, error } = await rest('GET', `/operations/${id}/wait?timeoutSeconds=20`);
+    if (state === 'succeeded') return;
+    if (error) throw new Error(`${error.message}`);
+  }
+}
+
+/** A job that the stack's token submitted would show the token as its user. */
+async function submitAs({ url }, person, drvm, script) {
+  const post = async (path, body, headers) => {
+    const response = await fetch(`${url}/api/v1${path}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(body),
+    });
+    if (!response.ok) throw new Error(`POST ${path}: ${await response.text()}`);
+    return response;
+  };
+  const login = await post('/auth/login', person);
+  const cookies = login.headers.getSetCookie().map((cookie) => cookie.split(';')[0]);
+  const session = { cookie: cookies.join('; '), 'x-csrf-token': (await login.json()).csrfToken };
+  return (await post(`/drvms/${drvm}/jobs`, { script }, session)).json();
+}
+
+/**
+ * Adds the linux DRVM `poblaciones` in a department of its own, and waits until its job 1 has completed.
+ * @returns the password of the job's user, by name
+ */
+export async function addLinuxDrvm(stack) {
+  const { rest } = stack;
+  const [tenant, environment] = ['ecologia', 'science'];
+  await rest('POST', '/tenants', { name: tenant, quota: {}, allowedDvos: ['linux'] });
+  const software = { name: environment, tenant, packages: ['numpy', 'matplotlib-base'] };
+  await untilSucceeded(stack, await rest('POST', '/environments', software));
+  const size = { cpu: 0.7, memoryMiB: 2048, diskGiB: 2, nodes: ['node1'] };
+  const drvm = { name: 'poblaciones', tenant, dvos: 'linux', environment, ...size };
+  await untilSucceeded(stack, (await rest('POST', '/drvms', drvm)).operation);
+  const { name, password } = await rest('POST', '/users', { name: 'elena', tenant, role: 'member' });
+  const { id } = await submitAs(stack, { name, password }, drvm.name, JOB_SCRIPT);
+  for (;;) {
+    const { state } = await rest('GET', `/drvms/${drvm.name}/jobs/${id}`);
+    if (state === 'COMPLETED') return { [name]: password };
+    if (!['PENDING', 'RUNNING', 'COMPLETING'].includes(state)) throw new Error(`job ${id} is ${state}`);
+    await setTimeout(1_000);
+  }
+}
+
 /** @param stack one without a demonstration, of so many nodes. @returns the people's passwords by name */
 export async function fillCampus(stack) {
   const { rest } = stack;
-  const ended = async ({ id }) => {
-    for (;;) {
-      const { state, error } = await rest('GET', `/operations/${id}/wait?timeoutSeconds=20`);
-      if (state === 'succeeded') return;
-      if (error) throw new Error(`${error.message}`);
-    }
-  };
+  const ended = (operation) => untilSucceeded(stack, operation);
   for (const [name, quota] of Object.entries(QUOTAS)) await rest('POST', '/tenants', { name, quota });
   const passwords = {};
   for (const person of PEOPLE) passwords[person.name] = (await rest('POST', '/users', person)).password;

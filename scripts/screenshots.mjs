@@ -4,13 +4,15 @@
 //   npm run screenshots -- --all FOLDER      every screen, on a desk and on a phone, light and dark, in English and Spanish
 //   … --only PART                            those with this in their name; may be said again
 //   … --of URL --as rosa:PASSWORD            of such a cluster that runs already; more people may be said
+//
+// The pictures of a job and of a notebook need root, and fetch their software from conda-forge.
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
 import { startStack } from '../test/bench/support/stack.mjs';
-import { fillCampus, NODES } from './campus.mjs';
+import { addLinuxDrvm, fillCampus, NODES } from './campus.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const { values: options } = parseArgs({
@@ -30,6 +32,26 @@ const THEMES = ['light', 'dark'];
 async function typeNumber(field, number) {
   await field.fill('');
   await field.pressSequentially(number);
+}
+
+/** The first use installs JupyterLab. */
+const INSTALL = { timeout: 600_000 };
+const CELL = `import numpy as np, matplotlib.pyplot as plt
+random, p = np.random.default_rng(1), [np.full(12, 0.5)]
+for generation in range(200): p.append(random.binomial(200, p[-1]) / 200)
+plt.figure(figsize=(9, 3.6)); plt.plot(p, linewidth=1)
+plt.title("Genetic drift in 12 populations"); plt.xlabel("generation"); plt.ylabel("allele frequency");`;
+
+async function computeInNotebook(page) {
+  await page.locator('.jp-LauncherCard[data-category=Notebook]').first().click(INSTALL);
+  await page.getByText('| Idle').waitFor(INSTALL);
+  await page.locator('.jp-Cell .cm-content').last().fill(CELL);
+  await page.keyboard.press('Shift+Enter');
+  await page.locator('.jp-OutputArea-output img').waitFor(INSTALL);
+  // JupyterLab asks once whether to fetch its news.
+  const decline = page.getByRole('button', { name: 'No', exact: true });
+  if (await decline.isVisible()) await decline.click();
+  await decline.waitFor({ state: 'detached' });
 }
 
 /** Each screen: its address, and what is done there first. Names are those of the messages, in any language. */
@@ -154,6 +176,18 @@ const SCREENS = {
   'node-off': { path: '/nodes/node5' },
   department: { path: '/', as: 'ana' },
   'first-steps': { path: '/', as: 'lucia' },
+  job: {
+    path: '/drvms/poblaciones/jobs/1',
+    as: 'elena',
+    act: (page) => page.getByTestId('output').getByText('N=800').waitFor(),
+    isWhole: true,
+  },
+  notebook: {
+    path: '/open?drvm=poblaciones&application=jupyterlab',
+    as: 'elena',
+    act: computeInNotebook,
+    isApplication: true,
+  },
   login: { path: '/login', as: null },
 };
 
@@ -171,6 +205,8 @@ const KEPT = [
   'energy-dark-en-desk',
   'quota-request-light-en-desk',
   'first-steps-light-en-desk',
+  'job-light-en-desk',
+  'notebook-light-en-desk',
 ];
 const KEPT_SCALE = 2;
 
@@ -193,6 +229,12 @@ const folder = options.all ?? join(root, 'docs/screenshots');
 const isWanted = (name) =>
   (options.all !== undefined || KEPT.includes(name)) &&
   (options.only === undefined || options.only.some((part) => name.includes(part)));
+
+const isLinuxWanted = Object.entries(SCREENS)
+  .filter(([, { as }]) => as === 'elena')
+  .flatMap(([screen]) => THEMES.map((theme) => `${screen}-${theme}`))
+  .flatMap((name) => Object.keys(LANGUAGES).map((language) => `${name}-${language}`))
+  .some((name) => Object.keys(SIZES).some((size) => isWanted(`${name}-${size}`)));
 
 /** As WebP, which the browser writes and Playwright has no word for. */
 async function pictureOf(page, isWhole) {
@@ -221,13 +263,24 @@ async function signIn(context, url, name, password) {
   return state;
 }
 
+async function showInTheme(page, theme, say) {
+  await page.emulateMedia({ colorScheme: theme });
+  // Pages are there before they are live, and before they follow the theme.
+  await page.locator(`html[data-mantine-color-scheme=${theme}]`).waitFor();
+  await page.waitForLoadState('networkidle');
+  await page.getByText(say('live.connecting')).waitFor({ state: 'detached' });
+  await page.getByText(say('output.nothingYet')).waitFor({ state: 'detached' });
+}
+
 async function take(browser, url, people) {
   const sessions = new Map([[null, undefined]]);
   for (const [size, viewport] of Object.entries(SIZES)) {
     for (const [language, locale] of Object.entries(LANGUAGES)) {
-      for (const [screen, { path, act, undo, as = 'rosa' }] of Object.entries(SCREENS)) {
+      for (const [screen, steps] of Object.entries(SCREENS)) {
+        const { path, act, undo, as = 'rosa', isWhole = act === undefined, isApplication = false } = steps;
         const names = THEMES.map((theme) => [theme, `${screen}-${theme}-${language}-${size}`]);
-        const wanted = names.filter(([, name]) => isWanted(name));
+        // An application has its own theme and language, so one picture shows it.
+        const wanted = names.filter(([, name]) => isWanted(name) && (!isApplication || KEPT.includes(name)));
         if (wanted.length === 0 || !(as === null || as in people)) continue;
         const context = await browser.newContext({
           viewport,
@@ -242,17 +295,14 @@ async function take(browser, url, people) {
         const say = sayIn(language);
         try {
           await page.goto(`${url}${path}`);
-          await page.getByRole('heading', { level: 1 }).waitFor();
-          await page.locator('.mantine-Skeleton-root').first().waitFor({ state: 'detached' });
+          if (!isApplication) {
+            await page.getByRole('heading', { level: 1 }).waitFor();
+            await page.locator('.mantine-Skeleton-root').first().waitFor({ state: 'detached' });
+          }
           await act?.(page, say);
           for (const [theme, name] of wanted) {
-            await page.emulateMedia({ colorScheme: theme });
-            // Pages are there before they are live, and before they follow the theme.
-            await page.locator(`html[data-mantine-color-scheme=${theme}]`).waitFor();
-            await page.waitForLoadState('networkidle');
-            await page.getByText(say('live.connecting')).waitFor({ state: 'detached' });
-            await page.getByText(say('output.nothingYet')).waitFor({ state: 'detached' });
-            await writeFile(join(folder, `${name}.webp`), await pictureOf(page, act === undefined));
+            if (!isApplication) await showInTheme(page, theme, say);
+            await writeFile(join(folder, `${name}.webp`), await pictureOf(page, isWhole));
           }
           await undo?.(page, say);
         } catch (error) {
@@ -277,6 +327,8 @@ try {
   } else {
     stack = await startStack(NODES, { portal: true });
     await take(browser, stack.url, await fillCampus(stack));
+    // It comes last, so that the other pictures need no root.
+    if (isLinuxWanted) await take(browser, stack.url, await addLinuxDrvm(stack));
   }
 } finally {
   await browser.close();
