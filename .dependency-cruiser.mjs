@@ -72,6 +72,7 @@ const apiLayers = {
   backups: ['api', 'steps', 'control-plane', 'repository'],
   drvms: [
     'job-queue',
+    'job-loans',
     'people',
     'consoles',
     'environments',

@@ -193,11 +193,11 @@ describe('the permission matrix', () => {
         jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage guests.list guests
         consoles endedProcesses file files migrationPreview output snapshots processes processPage
         people.list people.showPolicy drvmAccounts jobPolicy people.showDiskPolicy diskPolicy
-        jobQueue.report jobQueue.script jobReport jobScript projects.list projects`,
+        jobQueue.report jobQueue.script jobReport jobScript projects.list projects jobLoans.list jobLoans`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
         guestExports.prepare guestExports.download
-        applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
+        applications.list applications applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,

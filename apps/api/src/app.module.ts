@@ -10,6 +10,7 @@ import { EnvironmentsModule } from './drvms/environments/environments.module.js'
 import { FilesModule } from './drvms/files/files.module.js';
 import { GuestsModule } from './drvms/guests/guests.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';
+import { JobLoansModule } from './drvms/job-loans/job-loans.module.js';
 import { JobQueueModule } from './drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
@@ -118,6 +119,7 @@ export class AppModule {
         FilesModule,
         JobQueueModule,
         PeopleModule,
+        JobLoansModule,
         GuestsModule,
         RefreshModule,
         BackupsModule,

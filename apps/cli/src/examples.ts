@@ -153,6 +153,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs run aula --detach --node node2 --env MODE=fast /bin/primes 1000000',
   ],
   console: ['drvs console aula', 'drvs console aula --attach 1', 'drvs console aula /bin/top'],
+  'job loans': ['drvs job loans lab'],
   'app list': ['drvs app list lab'],
   'app open': [
     'drvs app open lab jupyterlab',

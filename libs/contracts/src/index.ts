@@ -15,6 +15,7 @@ export * from './event-data.js';
 export * from './file-tree.js';
 export * from './guest-hardware.js';
 export * from './images.js';
+export * from './job-loans.js';
 export * from './job-queue.js';
 export * from './job-report.js';
 export * from './jobs.js';

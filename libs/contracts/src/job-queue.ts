@@ -1,5 +1,6 @@
 /** The job queue of a DRVM, as its primary serves it. (jobs.ts is about the work that the API gives to agents.) */
 import { z } from 'zod';
+import { JobLoanMethods } from './job-loans.js';
 import { JobReport, JobScript } from './job-report.js';
 import type { ContainerContracts } from './method-contract.js';
 import { ProjectCharge } from './projects.js';
@@ -205,6 +206,7 @@ const Submitted = SubmitJob.extend({ user: z.string(), personId: z.string().opti
 const OfJob = z.object({ job: z.string().max(4_096) });
 
 export const JobMethods = {
+  ...JobLoanMethods,
   'job.submit': {
     policy: { rights: 'account', retry: 'with-key', route: 'primary', feature: 'slurmJobs' },
     params: Submitted.omit({ like: true }),

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { ApplicationName } from './applications.js';
 import { AddressServices } from './campus-address.js';
 import { EnvironmentSpec } from './environments.js';
+import { SliceLoans } from './job-loans.js';
 import { AccountName, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
 import { DiskBrakes, DiskLimitMiB, MAX_QUOTA_STEPS } from './personal-disk.js';
 import { Project } from './projects.js';
@@ -50,6 +51,8 @@ export const LinuxSpec = z.object({
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),
   projects: z.array(Project).optional(),
+  /** Of this slice. */
+  loans: SliceLoans.optional(),
   /** The slices that drains have taken from their nodes, and that a restore brings back. `nowOn` is empty for a parked one. */
   drained: z
     .array(
@@ -81,6 +84,8 @@ export const Reservation = z.object({
   gpus: z.array(z.string().max(300)).max(64),
   /** The size of a `/tmp` on the node's disk. */
   scratchMiB: z.int().min(1).max(MAX_SCRATCH_MIB).optional(),
+  /** Its job, if that is preemptible. The agent kills the task when the job's loan on this node ends. */
+  preemptibleJob: z.int().optional(),
 });
 export type Reservation = z.infer<typeof Reservation>;
 

@@ -33,7 +33,7 @@ test('each method has the expected rights', () => {
       device.move home.move memory.answer pool.usage system.suspend task.checkMoves
       guest.connectScreen guest.control guest.copyDisk guest.growDisks guest.list guest.listSnapshots
       guest.skipShutdown guest.snapshot
-      job.dailyUsage job.export job.import job.projectCharges job.report
+      job.borrow job.offer job.dailyUsage job.export job.import job.projectCharges job.report
       job.list job.listUnfit job.pause job.planDrain job.requeueOn job.reserve job.save job.saved
       job.previewRequeue job.show job.usage
       port.write stream.close stream.read stream.write

@@ -35,6 +35,13 @@ export const QueuePolicy = z
       .int32()
       .min(64)
       .describe("Memory of one person's tasks outside the queue, on each node"),
+    recallSeconds: z
+      .int()
+      .min(10)
+      .max(3_600)
+      .describe(
+        "Lends idle memory and CPUs to other DRVMs' preemptible jobs, which must leave within this time of a recall",
+      ),
     gpusOnlyInJobs: z.boolean().describe('Tasks that start outside the queue get no GPUs'),
     licenses: z.array(License).max(100).describe('What jobs may ask for with `--licenses`'),
   })

@@ -28,6 +28,11 @@ const SETTINGS = {
     parseCpu,
   ],
   outsideMemoryMiB: ['--outside-memory <size>', 'the same for memory', parseMemoryMiB],
+  recallSeconds: [
+    '--lend-idle <duration>',
+    'lend idle room to preemptible jobs, which must leave within this time, such as 2m',
+    (text: string) => Math.ceil(parseDurationSeconds(text)),
+  ],
   gpusOnlyInJobs: ['--gpus-only-in-jobs <yes|no>', 'give no GPUs to tasks outside the queue', parseYesOrNo],
   licenses: ['--licenses <list>', 'what jobs may ask for with -L, such as matlab:5,ansys:2', parseLicenses],
 } as const satisfies Record<keyof QueuePolicy, readonly [string, string, (text: string) => unknown]>;
@@ -81,6 +86,7 @@ function renderPolicy(policy: QueuePolicy): string {
     ['GPUs per person', text(policy.maxGpus)],
     ['CPUs outside the queue', text(policy.outsideCpu)],
     ['Memory outside the queue', text(policy.outsideMemoryMiB, formatMiB)],
+    ['Lends idle room', text(policy.recallSeconds, (seconds) => `recalled within ${seconds} s`)],
     ['GPUs only in jobs', policy.gpusOnlyInJobs ? 'yes' : 'no'],
     ['Licenses', text(policy.licenses, (all) => all.map(({ name, count }) => `${name}:${count}`).join(','))],
   ]);

@@ -147,6 +147,23 @@ export function registerJob(program: Command, shell: Shell): void {
         'no job has run',
       ),
     );
+  jobs
+    .command('loans')
+    .description('show what the DRVM lent to preemptible jobs and borrowed for its own, by month')
+    .argument('<drvm>')
+    .action(async (drvm: string) =>
+      shell.table(
+        (await shell.api.get('/drvms/{drvm}/job-loans', { drvm })).items,
+        {
+          MONTH: ({ month }) => month,
+          SIDE: ({ side }) => side,
+          'CPU-H': ({ cpuHours }) => cpuHours.toFixed(2),
+          'GIB-H': ({ memoryGiBHours }) => memoryGiBHours.toFixed(2),
+          'NOW (MIB)': ({ currentMiB }) => String(currentMiB),
+        },
+        'nothing was lent or borrowed',
+      ),
+    );
   registerJobPolicy(jobs, shell);
 }
 

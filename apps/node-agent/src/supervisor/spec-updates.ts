@@ -37,6 +37,7 @@ export class SpecUpdates {
   /** Room is given before it is used and taken after it is free: the limits of the host last when memory shrinks. */
   async change(running: Running, before: ContainerSpec, spec: ContainerSpec, place: Place): Promise<void> {
     const { link } = running;
+    await this.confinement.slice()?.reclaim?.(before, spec);
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',

@@ -35,6 +35,18 @@ export const JobsQuery = graphql(`
   }
 `);
 
+export const JobLoansQuery = graphql(`
+  query JobLoans($drvm: ID!) {
+    jobLoans(drvm: $drvm) {
+      month
+      side
+      cpuHours
+      memoryGiBHours
+      currentMiB
+    }
+  }
+`);
+
 export const JobQuery = graphql(`
   query JobDetail($drvm: ID!, $job: ID!) {
     job(drvm: $drvm, job: $job) {

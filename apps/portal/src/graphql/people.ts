@@ -65,6 +65,7 @@ export const JobPolicyQuery = graphql(`
       maxGpus
       outsideCpu
       outsideMemoryMiB
+      recallSeconds
       gpusOnlyInJobs
       licenses {
         name

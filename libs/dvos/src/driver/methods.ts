@@ -26,7 +26,7 @@ import type { z } from 'zod';
 export type DrvmMethod = Exclude<ContainerMethod, MethodWith<{ route: 'container' }>>;
 
 export type Params<M extends ContainerMethod> = z.output<(typeof ContainerMethods)[M]['params']>;
-type Result<M extends ContainerMethod> = z.input<(typeof ContainerMethods)[M]['result']>;
+export type Result<M extends ContainerMethod> = z.input<(typeof ContainerMethods)[M]['result']>;
 export type Reply<M extends ContainerMethod> = Result<M> | WithBody<Result<M>>;
 
 type Group<Names extends string> = {

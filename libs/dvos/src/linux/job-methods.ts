@@ -4,6 +4,7 @@ import type { OptionalMethods, Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { containersOf } from './apptainer/container-tasks.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
+import type { Borrowing } from './jobs/borrowing.js';
 import { totalChargeOf } from './jobs/budgets.js';
 import { unfitAfterDrain } from './jobs/capacity.js';
 import { type DrainDeps, planDrain } from './jobs/drain-plan.js';
@@ -16,6 +17,7 @@ import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
 import { tasksOf } from './jobs/job-tasks.js';
+import { roomsToLend } from './jobs/loans.js';
 import { projectsOf } from './jobs/projects.js';
 import { dailyUsageOf, type UsageMeter } from './jobs/usage-meter.js';
 import { isRestored, type QueueBackupMethods } from './queue-backup.js';
@@ -23,7 +25,7 @@ import type { SlurmDeps } from './slurm/invocation.js';
 
 const MAX_UNFIT_JOBS = 100;
 
-type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps & { meter: UsageMeter };
+type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps & { meter: UsageMeter; borrowing: Borrowing };
 
 export function jobMethods(
   deps: JobMethodDeps,
@@ -77,6 +79,11 @@ export function jobMethods(
       deps.meter.countRunning();
       return projectsOf(deps).map((project) => totalChargeOf(deps, project));
     },
+    'job.offer': () => ({
+      isNeeded: deps.scheduling.counts.waiting > 0,
+      rooms: roomsToLend(deps, deps.scheduling.running()),
+    }),
+    'job.borrow': (params) => deps.borrowing.serve(params),
     'job.listUnfit'(drain) {
       const stopsFitting = unfitAfterDrain(deps, drain);
       return table

@@ -18,6 +18,7 @@ import type { Primary } from '../supervisor/role.js';
 import { chargeCaller, enforceSharedMemory, startContainer } from './apptainer/container-tasks.js';
 import { DiskGuard } from './disk-guard.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
+import { Borrowing } from './jobs/borrowing.js';
 import { Callers } from './jobs/callers.js';
 import { isDisplaced, isRunning } from './jobs/job-record.js';
 import { jobRow } from './jobs/job-row.js';
@@ -134,7 +135,9 @@ export class LinuxPrimary implements Primary {
     this.scheduling = new Scheduling({ ...jobDeps, runs: this.runs }, jobTable);
     const meter = new UsageMeter(jobDeps);
     const callers = new Callers(jobDeps, this.runs);
-    const withJobs = { ...jobDeps, runs: this.runs, scheduling: this.scheduling, callers, meter };
+    const withRuns = { ...jobDeps, runs: this.runs, scheduling: this.scheduling };
+    const borrowing = new Borrowing(withRuns);
+    const withJobs = { ...withRuns, callers, meter, borrowing };
     const slurm = new SlurmRequests(withJobs);
     const { archives, restoredAccountOf } = archivesWithAccounts(people, files.methods);
     const hasJobs = (uid: number): boolean =>
@@ -154,7 +157,10 @@ export class LinuxPrimary implements Primary {
         return archives['archive.commitImport'](params, context);
       },
       'task.checkMoves': ({ node }) => checkMoves(parts, node),
-      'system.suspend': (params) => this.suspension.suspend(params),
+      'system.suspend': async (params) => {
+        if (!this.suspension.isHolding) await borrowing.returnAll(params.unsaved !== undefined);
+        return this.suspension.suspend(params);
+      },
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
     });
   }

@@ -47,6 +47,8 @@ export class JobPolicyService {
           '0.5.0',
           (old) => msg`${old} runs a release that gives GPUs to all tasks`,
         );
+      if (policy.recallSeconds)
+        await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without preemptible jobs`);
       await setPeopleSetting(tx, id, 'jobPolicy', Object.keys(policy).length > 0 ? policy : undefined);
       await this.audit.append(tx, actor, 'job.policy', `drvm/${name}`, tenantId, policy);
     });

@@ -10,8 +10,10 @@ import {
   isDiskImage,
   isWritableFolder,
   type LinuxSpec,
+  MIN_SLICE_MEMORY_MIB,
   type NetworkGrants,
   type ResourceAmounts,
+  type SliceLoans,
   StorageVersion,
   type Tuning,
   UNVERSIONED,
@@ -105,6 +107,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     throw new DrvsError('Internal', `slice ${index} of ${drvm.name} has no certificate`);
   }
   const { outbound, proxy } = drvm.tenant;
+  const loans = own.loans as SliceLoans | null;
   const primary = drvm.slices.find((slice) => slice.index === drvm.homeIndex) ?? own;
   const runsProgramsOfPrimary = (peer: typeof own) => isOldContainer(peer) === isOldContainer(primary);
   return {
@@ -121,7 +124,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
     ...(drvm.stops > 0 && { stops: drvm.stops }),
     ...(drvm.discardedAtStop === drvm.stops && { discardedAtStop: drvm.stops }),
-    limits: limits ?? heldOf(own),
+    limits: loans ? withLoans(limits ?? heldOf(own), loans) : (limits ?? heldOf(own)),
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {
       linux: {
@@ -129,6 +132,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         image: digestOf(drvm.image),
         homeGiB: pooledDiskGiB(drvm),
         ...peopleSettingsOf(drvm.request),
+        ...(loans && { loans }),
         ...grantsOf(drvm),
         ...drainedSlicesOf(drvm),
         ...(drvm.environment !== null && {
@@ -172,6 +176,16 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       })),
     authorityCertificate: drvm.authorityCertificate,
     certificate: own.certificate,
+  };
+}
+
+/** A lender keeps its CPU limit: its queue leaves the lent CPUs idle, and its logins may use them. */
+function withLoans(held: ResourceAmounts, { lent, borrowed }: SliceLoans): ResourceAmounts {
+  const ownMiB = Math.max(MIN_SLICE_MEMORY_MIB, held.memoryMiB - lent.memoryMiB);
+  return {
+    ...held,
+    cpuMilli: borrowed.reduce((sum, { cpuMilli }) => sum + cpuMilli, held.cpuMilli),
+    memoryMiB: borrowed.reduce((sum, { memoryMiB }) => sum + memoryMiB, ownMiB),
   };
 }
 

@@ -22,16 +22,23 @@ export class SpecPush {
 
   /** Does not throw for an agent that is away or refuses. */
   async push(drvmId: string, nodeId: string): Promise<void> {
+    await this.tryPush(drvmId, nodeId);
+  }
+
+  /** @returns whether the container has applied it */
+  async tryPush(drvmId: string, nodeId: string): Promise<boolean> {
     const agent = await this.links.reach(nodeId).catch(() => null);
-    if (!agent) return;
+    if (!agent) return false;
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     const slice = drvm?.slices.find((each) => each.nodeId === nodeId && !each.leaving);
     if (!drvm || !slice?.certificate || drvm.wantedState === 'stopped' || slice.containerState === 'absent')
-      return;
-    await agent
-      .call('drvm.update', specOf(drvm, slice.index), { timeoutMs: UPDATE_TIMEOUT_MS })
-      .catch((error: unknown) =>
-        this.#logger.debug(`${drvm.name} on ${slice.node.name}: ${(error as Error).message}`),
-      );
+      return false;
+    try {
+      await agent.call('drvm.update', specOf(drvm, slice.index), { timeoutMs: UPDATE_TIMEOUT_MS });
+      return true;
+    } catch (error) {
+      this.#logger.debug(`${drvm.name} on ${slice.node.name}: ${(error as Error).message}`);
+      return false;
+    }
   }
 }

@@ -16,6 +16,7 @@ import { EnvironmentsModule } from '../../drvms/environments/environments.module
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { ImagesModule } from '../../drvms/images/images.module.js';
+import { JobLoansModule } from '../../drvms/job-loans/job-loans.module.js';
 import { JobQueueModule } from '../../drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from '../../drvms/leases/leases.module.js';
 import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
@@ -97,6 +98,7 @@ const MAX_COMPILED_FIELDS = 300;
     RunsModule,
     JobQueueModule,
     PeopleModule,
+    JobLoansModule,
     GuestsModule,
     RefreshModule,
     ImagesModule,

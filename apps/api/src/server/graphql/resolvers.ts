@@ -15,6 +15,7 @@ import { EnvironmentsResolver } from '../../drvms/environments/environments.reso
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
 import { GuestsResolver } from '../../drvms/guests/guests.resolver.js';
 import { ImagesResolver } from '../../drvms/images/images.resolver.js';
+import { JobLoansResolver } from '../../drvms/job-loans/job-loans.resolver.js';
 import { JobQueueResolver } from '../../drvms/job-queue/job-queue.resolver.js';
 import { LeasesResolver } from '../../drvms/leases/leases.resolver.js';
 import { CandidatesResolver } from '../../drvms/lifecycle/candidates.resolver.js';
@@ -122,6 +123,7 @@ export const RESOLVERS = [
   JobQueueResolver,
   PeopleResolver,
   ProjectsResolver,
+  JobLoansResolver,
   GuestsResolver,
   RefreshResolver,
   DrvmNetworkResolver,

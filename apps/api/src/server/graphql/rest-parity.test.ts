@@ -236,6 +236,7 @@ const COUNTERPARTS = {
     report: 'jobReport',
     script: 'jobScript',
   },
+  jobLoans: { list: 'jobLoans' },
   projects: { list: 'projects', set: 'setProject', remove: 'removeProject' },
   runs: { list: 'runs', show: 'run', output: 'runOutput' },
   schedules: {

@@ -76,6 +76,15 @@ export class LinuxSlice implements HostSlice {
     this.#tasks.boost.setQuota(spec.limits.cpuMilli);
   }
 
+  /** Kills the preemptible jobs whose loans have ended. A job that was saved in time has no task left. */
+  async reclaim(before: ContainerSpec, spec: ContainerSpec): Promise<void> {
+    const jobsOf = ({ linux }: ContainerSpec): number[] =>
+      (linux?.loans?.borrowed ?? []).map(({ job }) => job);
+    const ended = jobsOf(before).filter((job) => !jobsOf(spec).includes(job));
+    for (const { identity } of this.#tasks.all)
+      if (ended.includes(identity.reservation?.preemptibleJob ?? 0)) await this.#tasks.remove(identity.pid);
+  }
+
   get extraCpuMilli(): number {
     return this.#tasks.boost.extraCpuMilli;
   }

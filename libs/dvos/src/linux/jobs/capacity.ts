@@ -1,6 +1,12 @@
 /** What the slices have for jobs. */
 
-import { capabilitiesOf, type JobRequest, KEPT_FROM_JOBS_MIB, personalShare } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  type JobRequest,
+  KEPT_FROM_JOBS_MIB,
+  personalShare,
+  type SliceLoans,
+} from '@drvs/contracts';
 import { type NodeAmounts, placeJob } from '@drvs/policy';
 import { type Params } from '../../driver/methods.js';
 import { slotsOf } from '../../supervisor/init/settings.js';
@@ -13,6 +19,7 @@ const MIB = 1_048_576;
 const EMPTY_MIB = -capabilitiesOf('linux').memoryOverheadMiB - KEPT_FROM_JOBS_MIB;
 /** Tasks outside jobs take a CPU from the queue when they use this much of it. */
 const BUSY_CPU = 0.75;
+const NO_LOANS: SliceLoans = { lent: { cpus: 0, memoryMiB: 0 }, borrowed: [] };
 
 export interface JobSlice {
   readonly index: number;
@@ -24,6 +31,8 @@ export interface JobSlice {
   readonly ceiling: NodeAmounts;
   /** Its size less what tasks outside jobs and the primary use. */
   readonly offered: NodeAmounts;
+  /** To preemptible jobs of other DRVMs. `size` includes it, and `offered` does not. */
+  readonly lent: SliceLoans['lent'];
   /** What tasks outside jobs may still use before they count. */
   readonly keptMiB: number;
   /** The keys of the GPUs that no job has. */
@@ -38,9 +47,16 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
     table.alive().filter(({ state }) => state !== 'lost'),
     ({ index }) => index,
   );
-  return nodes.usable().flatMap(({ index, name: node, isOpen, cpuMilli, memoryLimitBytes }) => {
+  return nodes.usable().flatMap(({ index, name: node, isOpen, ...limits }) => {
     const terms = nodes.reportOf(index)?.jobs;
     if (terms === undefined) return [];
+    // What it has borrowed belongs to single jobs (borrowing.ts).
+    const { lent, borrowed } = terms.loans ?? NO_LOANS;
+    const cpuMilli = borrowed.reduce((own, loan) => own - loan.cpuMilli, limits.cpuMilli);
+    const memoryLimitBytes = borrowed.reduce(
+      (own, loan) => own - loan.memoryMiB * MIB,
+      limits.memoryLimitBytes + lent.memoryMiB * MIB,
+    );
     const amounts = (milli: number, bytes: number): NodeAmounts => ({
       node,
       cpus: slotsOf({ cpuMilli: Math.max(cpuMilli, milli) }),
@@ -67,9 +83,10 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
       ceiling: amounts(terms.ceilingCpuMilli, terms.ceilingMemoryBytes),
       offered: {
         ...size,
-        cpus: size.cpus - Math.min(maxTakenCpus, Math.floor(usedCpus + 1 - BUSY_CPU)),
-        memoryMiB: size.memoryMiB - Math.max(0, usedMiB - KEPT_FROM_JOBS_MIB / 2),
+        cpus: size.cpus - lent.cpus - Math.min(maxTakenCpus, Math.floor(usedCpus + 1 - BUSY_CPU)),
+        memoryMiB: size.memoryMiB - lent.memoryMiB - Math.max(0, usedMiB - KEPT_FROM_JOBS_MIB / 2),
       },
+      lent,
       keptMiB: Math.max(0, KEPT_FROM_JOBS_MIB / 2 - usedMiB),
       freeGpus: terms.gpus.filter((key) => !takenGpus.includes(key)),
     };

@@ -1,5 +1,5 @@
 /** Jobs as they are stored. New fields must be optional, or the journal's version must change. Times are in ms since 1970. */
-import { JobRequest, JobState, TaskAccount } from '@drvs/contracts';
+import { JobRequest, JobState, PREEMPTIBLE_QOS, TaskAccount } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** What one `sbatch` has asked for. The jobs of an array share it. */
@@ -34,6 +34,8 @@ export const Submission = z.object({
   warning: z.object({ signal: z.int(), seconds: z.int(), isToScript: z.boolean() }).optional(),
   mailTypes: z.array(z.string()).optional(),
   mayRequeue: z.boolean().optional(),
+  /** It may run on room that other DRVMs lend. */
+  isPreemptible: z.boolean().optional(),
   isSavedAtLimit: z.boolean().optional(),
   endsOnFailedDependency: z.boolean().optional(),
   array: z
@@ -184,9 +186,13 @@ export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
 export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || state === 'COMPLETING';
 /** It waits in the queue, to continue from its checkpoints. */
 export const isSaved = ({ state, run }: Job): boolean => state === 'PENDING' && run !== undefined;
+/** The reason of a save that returns a loan. */
+export const RECALL = 'the recall of its borrowed memory';
+export const isRecalled = (job: Job): boolean => isSaved(job) && job.run!.save?.reason === RECALL;
+export const qosOf = ({ isPreemptible }: Submission): string => (isPreemptible ? PREEMPTIBLE_QOS : 'normal');
 /** A drain has saved it, and it does not run again yet. */
 export const isDisplaced = ({ run }: Job): boolean =>
-  run?.save?.reason !== undefined && run.save.checkpoints !== undefined && !run.stop;
+  (run?.save?.reason ?? RECALL) !== RECALL && run!.save!.checkpoints !== undefined && !run!.stop;
 export const isStopped = ({ state, run }: Job): boolean => state === 'RUNNING' && run!.isBraked === true;
 /** Accounting keeps RUNNING for a stopped job, as workflow tools take other states there for its end. */
 export const shownStateOf = (job: Job): JobState | 'STOPPED' => (isStopped(job) ? 'STOPPED' : job.state);

@@ -89,11 +89,12 @@ function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus, scrat
   const { table, jobs, peers } = deps;
   const index = peers.indexOf(node);
   const free = gpus > 0 ? jobSlices(deps).find((slice) => slice.index === index)!.freeGpus : [];
+  const preemptibleJob = jobs.table.submissionOf(job).isPreemptible ? job.id : undefined;
   const place = {
     index,
     node,
     job: job.id,
-    reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus), scratchMiB },
+    reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus), scratchMiB, preemptibleJob },
   };
   if (job.pid === undefined) {
     const { user, personId, owner } = jobs.table.submissionOf(job);

@@ -2,8 +2,11 @@
 
 import { randomUUID } from 'node:crypto';
 import { capabilitiesOf, type JobCounts } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import {
   expectedWaits,
+  type NodeAmounts,
+  placeJob,
   type QueueState,
   type RunningJob,
   type Schedule,
@@ -17,13 +20,23 @@ import { Budgets } from './budgets.js';
 import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
-import { countOf, isDisplaced, isRunning, isSaved, isStopped, type Job, leftMsOf } from './job-record.js';
+import {
+  countOf,
+  isDisplaced,
+  isRecalled,
+  isRunning,
+  isSaved,
+  isStopped,
+  type Job,
+  leftMsOf,
+} from './job-record.js';
 import { type ResumeDeps, resumeJob } from './job-resume.js';
 import { checkStart, type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
 import { heldPartsOf } from './job-tasks.js';
 import { chargeOf } from './job-usage.js';
 import { Leases } from './leases.js';
+import { borrowedRooms, lessLoans } from './loans.js';
 import { type Obstacle, Prospects } from './prospects.js';
 import { Allowances, Demand, demandOf } from './queue-limits.js';
 import type { Runs } from './runs.js';
@@ -48,6 +61,8 @@ const STUCK = [
 ];
 /** Enough for a reboot. After a longer maintenance, idle nodes cost more than the saved job's wait. */
 const KEEP_ROOM_MS = 3_600_000;
+/** While the API is away, a loan that no slice has applied binds its job for this long. */
+const LOAN_NOTE_MS = 30_000;
 /** A saved job shows `JobSaved` in place of these reasons. */
 const WAITS_FOR_ROOM = ['None', 'Priority', 'Resources', 'ReqNodeNotAvail'];
 /** How often the first in line is checked for what would make its start fail. */
@@ -66,6 +81,8 @@ export class Scheduling {
   readonly #checkStartAt = new Map<string, number>();
   /** Computed on demand, at most once between two passes. */
   #forecast: { at: number; waits: Map<number, number> } | undefined;
+  /** By job with a loan, as the API last listed them: whether it may start on it. */
+  #loans = { isUsable: new Map<number, boolean>(), until: new Deadline(0) };
   #commonReason = 'None';
   #pausedUntilMs = 0;
 
@@ -81,6 +98,14 @@ export class Scheduling {
 
   pause(durationMs: number): void {
     this.#pausedUntilMs = performance.now() + durationMs;
+  }
+
+  noteLoans(loans: readonly { job: number; isUsable: boolean }[]): void {
+    this.#loans = {
+      isUsable: new Map(loans.map(({ job, isUsable }) => [job, isUsable])),
+      until: new Deadline(LOAN_NOTE_MS),
+    };
+    if (loans.length > 0) this.deps.jobs.wake();
   }
 
   /** Null unless the job waits or is stopped. */
@@ -115,7 +140,7 @@ export class Scheduling {
     this.#obstacles.clear();
     this.#failures.prune();
     const prospects = new Prospects(deps, this.#failures);
-    const state = this.#stateOf(active, prospects);
+    const { state, borrowed } = this.#withoutBorrowers(this.#stateOf(active, prospects));
     this.#forecast = undefined;
     const isPaused = performance.now() < this.#pausedUntilMs;
     const { starts, moves, movesFor, first, tooLarge } = scheduleJobs(
@@ -140,7 +165,7 @@ export class Scheduling {
         oversized.reduce((sum, job) => sum + countOf(job), 0) -
         starts.length,
     };
-    for (const { id, parts } of starts) {
+    for (const { id, parts } of isPaused ? starts : [...starts, ...borrowed]) {
       const job = table.find(id)!;
       if (isSaved(job)) resumeJob(deps, job, parts, this.#failures);
       else if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
@@ -149,11 +174,34 @@ export class Scheduling {
     if (moves.length > 0) void deps.track(this.#move(moves, movesFor!));
   }
 
+  /** With what they take of the DRVM's own room. */
   running(): RunningJob[] {
+    const loans = borrowedRooms(this.deps);
     return this.table
       .active()
       .filter(isRunning)
-      .map((job) => this.#runningOf(job));
+      .map((job) => this.#runningOf(job, loans.get(job.id) ?? []));
+  }
+
+  /**
+   * A job with a loan starts only on that loan, because the agent kills its tasks on the node when the loan ends.
+   * @returns the state without those jobs, and the starts of those whose loans have arrived
+   */
+  #withoutBorrowers(all: QueueState): { state: QueueState; borrowed: Schedule['starts'] } {
+    const loans = borrowedRooms(this.deps);
+    const { isUsable, until } = this.#loans;
+    const hasLoan = ({ id }: WaitingJob): boolean => loans.has(id) || (isUsable.has(id) && !until.hasPassed);
+    const borrowed = all.waiting.filter(hasLoan).flatMap(({ id, request }) => {
+      const rooms = (loans.get(id) ?? []).filter(({ node }) => all.nodes.some((each) => each.node === node));
+      const parts =
+        isUsable.get(id) &&
+        placeJob(
+          request,
+          rooms.map((room) => ({ ...room, parts: 0 })),
+        );
+      return parts ? { id, parts } : [];
+    });
+    return { state: { ...all, waiting: all.waiting.filter((job) => !hasLoan(job)) }, borrowed };
   }
 
   #noteFirst(job: Job): void {
@@ -196,6 +244,7 @@ export class Scheduling {
         (a, b) =>
           usageOf(a) - usageOf(b) ||
           (a.nice ?? 0) - (b.nice ?? 0) ||
+          Number(isRecalled(b)) - Number(isRecalled(a)) ||
           savedRank * (Number(!!a.run) - Number(!!b.run)) ||
           a.submission - b.submission ||
           (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
@@ -280,7 +329,7 @@ export class Scheduling {
   }
 
   /** A task that is moving holds room on both nodes. */
-  #runningOf(job: Job): RunningJob {
+  #runningOf(job: Job, loans: readonly NodeAmounts[]): RunningJob {
     const { table, peers } = this.deps;
     const { user, request } = this.table.submissionOf(job);
     const parts = heldPartsOf(this.deps, job);
@@ -289,6 +338,7 @@ export class Scheduling {
     const mayMove =
       job.state === 'RUNNING' &&
       !this.leases.isAnyHeld &&
+      loans.length === 0 &&
       !request.isExclusive &&
       !isOnAskedNode &&
       !request.excludedNodes;
@@ -305,7 +355,7 @@ export class Scheduling {
     return {
       id: job.id,
       user,
-      parts: [...own, ...arriving],
+      parts: [...lessLoans(own, loans), ...arriving],
       leftMs: isStopped(job)
         ? Number.POSITIVE_INFINITY
         : job.state === 'RUNNING'

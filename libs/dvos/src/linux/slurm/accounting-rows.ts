@@ -2,7 +2,7 @@
 
 import { TASK_UID } from '@drvs/contracts';
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
-import { Exit, elapsedMsOf, type Step, sizeOf } from '../jobs/job-record.js';
+import { Exit, elapsedMsOf, qosOf, type Step, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { formatHosts } from '../jobs/ranges.js';
 import { formatDuration, formatInstant } from '../jobs/times.js';
@@ -93,7 +93,7 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ['NodeList', (row) => nodeListOf(row) || 'None assigned'],
   ['NTasks', ({ step }) => (step === 'batch' ? 1 : step ? ranksOf(step) : '')],
   ['Partition', ofJob(({ submission }) => submission.partition ?? PARTITION)],
-  ['QOS', ofJob(() => 'normal')],
+  ['QOS', ofJob(({ submission }) => qosOf(submission))],
   ['Reason', ofJob(reasonOf)],
   ['ReqCPUS', cpusOf],
   [

@@ -33,12 +33,15 @@ export function newJobOf(
   options: Options,
   { user, personId, token, cwd }: Invocation,
   defaultName: string,
+  /** The caller applies `--qos`. */
+  appliesQos = false,
 ): NewJob {
   const { licenses = [] } = deps.spec().linux?.queue ?? {};
   const ignored = optionsOf(WITHOUT_EFFECT).filter(
     ({ name }) =>
       options.has(name) &&
       !(name === 'partition' && options.get(name) === PARTITION) &&
+      !(name === 'qos' && appliesQos) &&
       !(name === 'licenses' && licenses.length > 0),
   );
   const notices =

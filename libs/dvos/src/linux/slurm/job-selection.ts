@@ -5,7 +5,7 @@ import { TASK_UID } from '@drvs/contracts';
 import { Parts } from '../../supervisor/primary/parts.js';
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
-import { type Job, type Submission, shownStateOf } from '../jobs/job-record.js';
+import { type Job, qosOf, type Submission, shownStateOf } from '../jobs/job-record.js';
 import { nodesOf, type RowDeps } from '../jobs/job-row.js';
 import type { Selection } from '../jobs/job-table.js';
 import { sharesOf } from '../jobs/job-usage.js';
@@ -63,7 +63,7 @@ export function selectJobs(
     ],
     [list('name'), ({ name }) => [name]],
     [list('partition'), (_, { partition = PARTITION }) => [partition]],
-    [list('qos'), () => ['normal']],
+    [list('qos'), (_, submission) => [qosOf(submission)]],
     [list('licenses'), (_, { request }) => Object.keys(request.licenses ?? {})],
     [list('account'), (_, { account = '' }) => [account]],
     [options.has('nodelist') ? parseHosts(options.get('nodelist')!) : undefined, nodesOf],

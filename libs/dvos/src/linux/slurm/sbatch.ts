@@ -1,5 +1,5 @@
 import { basename, dirname, resolve } from 'node:path/posix';
-import { writablePathsOf } from '@drvs/contracts';
+import { PREEMPTIBLE_QOS, writablePathsOf } from '@drvs/contracts';
 import { unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { filesOf } from '../jobs/job-environment.js';
@@ -96,11 +96,13 @@ export async function batchJobOf(
   const ignored: string[] = [];
   const options = override(pbsOptions(pbsWords, ignored), own);
   await useHostFile(options, invocation);
+  const isPreemptible = options.get('qos')?.toLowerCase() === PREEMPTIBLE_QOS;
   const request = newJobOf(
     deps,
     options,
     invocation,
     given.has('wrap') ? 'wrap' : basename(path ?? 'sbatch'),
+    isPreemptible,
   );
   const { submission } = request;
   if (ignored.length > 0)
@@ -127,6 +129,7 @@ export async function batchJobOf(
   });
   if (options.has('array')) makeArray(request, options.get('array')!);
   if (options.has('requeue-checkpoint')) makeSavable(request);
+  if (isPreemptible) makePreemptible(request);
   const env = {
     ...exported(options, ownVariablesOf(invocation.env), deps.launcher.defaultEnvironment(invocation.user)),
     ...optionEnvironment(options, submission, invocation.cwd),
@@ -225,6 +228,20 @@ function makeSavable({ submission, job }: NewJob): void {
     throw new JobError('--requeue-checkpoint needs --time, one node and no GPU');
   submission.request.maxParts = 1;
   submission.isSavedAtLimit = true;
+}
+
+function makePreemptible({ submission }: NewJob): void {
+  const { gpus, gpusPerRank, isExclusive, memoryMiB, memoryPerCpuMiB } = submission.request;
+  if (!submission.mayRequeue)
+    throw new JobError(
+      '--qos=preemptible excludes --no-requeue: a job that cannot be saved at a recall is requeued',
+    );
+  if (gpus || gpusPerRank || isExclusive || !(memoryMiB || memoryPerCpuMiB))
+    submission.notices = [
+      ...(submission.notices ?? []),
+      'a job with GPUs, --exclusive or --mem=0 borrows nothing',
+    ];
+  else submission.isPreemptible = true;
 }
 
 /** Slurm accepts such a job, and it fails without a trace. */

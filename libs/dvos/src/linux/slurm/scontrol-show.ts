@@ -3,7 +3,7 @@ import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
 import { formatDependency } from '../jobs/dependencies.js';
 import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
-import { elapsedMsOf, hasEnded, hostOf, isRunning, shownStateOf, sizeOf } from '../jobs/job-record.js';
+import { elapsedMsOf, hasEnded, hostOf, isRunning, qosOf, shownStateOf, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { MAX_QUEUED_RECORDS } from '../jobs/queue-room.js';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/ranges.js';
@@ -102,7 +102,7 @@ function jobOf(listed: Listed): Entry {
       Priority: priorityOf(listed),
       Nice: job.nice ?? 0,
       Account: submission.account ?? '(null)',
-      QOS: 'normal',
+      QOS: qosOf(submission),
     },
     { JobState: shownStateOf(job), Reason: reasonOf(listed), Dependency: formatDependency(job.dependency) },
     {

@@ -3,7 +3,7 @@
 import { TASK_UID } from '@drvs/contracts';
 import { formatDependency } from '../jobs/dependencies.js';
 import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
-import { elapsedMsOf, hostOf, leftMsOf, shownStateOf, sizeOf } from '../jobs/job-record.js';
+import { elapsedMsOf, hostOf, leftMsOf, qosOf, shownStateOf, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { formatHosts } from '../jobs/ranges.js';
 import { formatInstant, formatShortDuration } from '../jobs/times.js';
@@ -33,7 +33,7 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['u', 'UserName', 'USER', userOf],
   ['P', 'Partition', 'PARTITION', ({ submission }) => submission.partition ?? PARTITION],
   ['a', 'Account', 'ACCOUNT', ({ submission }) => submission.account ?? '(null)'],
-  ['q', 'QOS', 'QOS', () => 'normal'],
+  ['q', 'QOS', 'QOS', ({ submission }) => qosOf(submission)],
   ['t', 'StateCompact', 'ST', ({ job }) => STATE_CODES[shownStateOf(job)]],
   ['T', 'State', 'STATE', ({ job }) => shownStateOf(job)],
   ['r', 'Reason', 'REASON', reasonOf],

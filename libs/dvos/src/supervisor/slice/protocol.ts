@@ -6,6 +6,7 @@ import {
   LinuxServices,
   type RpcCallOptions,
   type RpcContext,
+  SliceLoans,
   TaskAccount,
   TaskUsage,
 } from '@drvs/contracts';
@@ -32,6 +33,8 @@ export const SliceReport = z.object({
       ceilingCpuMilli: z.number(),
       ceilingMemoryBytes: z.number(),
       gpus: z.array(z.string()),
+      /** The limits above include them. */
+      loans: SliceLoans.optional(),
     })
     .optional(),
   /** Null while the agent does not respond. */

@@ -264,6 +264,7 @@ export class Slice {
       ceilingCpuMilli: ceiling.cpuMilli,
       ceilingMemoryBytes: guestMemoryBytes({ ...spec, limits: ceiling }),
       gpus: gpuKeysOf(spec),
+      loans: spec.linux?.loans,
     };
     return {
       cpuMilli: spec.limits.cpuMilli,

@@ -40,6 +40,8 @@ const NO_JOBS: Omit<
   'job.usage': () => [],
   'job.dailyUsage': () => [],
   'job.projectCharges': () => [],
+  'job.offer': () => ({ isNeeded: false, rooms: [] }),
+  'job.borrow': () => ({ wanted: [], returned: [] }),
   'job.pause': () => ({}),
   'job.reserve': () => ({}),
   'job.saved': () => [],

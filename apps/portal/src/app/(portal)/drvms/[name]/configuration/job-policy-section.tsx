@@ -24,6 +24,7 @@ const LIMITS = [
   'maxGpus',
   'outsideCpu',
   'outsideMemoryMiB',
+  'recallSeconds',
 ] as const;
 
 export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
@@ -81,7 +82,7 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
                 name={name}
                 label={t(name)}
                 type="number"
-                min={name === 'outsideCpu' ? 0.1 : 1}
+                min={name === 'outsideCpu' ? 0.1 : name === 'recallSeconds' ? 10 : 1}
                 step={name === 'outsideCpu' ? 0.1 : 1}
                 placeholder={t('notSet')}
                 defaultValue={policy?.[name] ?? ''}

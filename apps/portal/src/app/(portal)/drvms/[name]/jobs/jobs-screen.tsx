@@ -16,6 +16,9 @@ import { JobTable, UsageTable } from './job-tables';
 const ProjectsSection = dynamic(() => import('./projects-section').then((loaded) => loaded.ProjectsSection), {
   ssr: false,
 });
+const LoansSection = dynamic(() => import('./loans-section').then((loaded) => loaded.LoansSection), {
+  ssr: false,
+});
 const SubmitDialog = dynamic(() => import('./submit-dialog').then((loaded) => loaded.SubmitDialog), {
   ssr: false,
 });
@@ -82,6 +85,7 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
       )}
       <ProjectsSection drvm={drvm} mayManage={allows(access, 'manage')} />
       {data && data.jobUsage.length > 0 && <UsageTable usage={data.jobUsage} />}
+      <LoansSection drvm={drvm} />
       {isSubmitting && (
         <SubmitDialog drvm={drvm} onSubmitted={refresh} onClose={() => setSubmitting(false)} />
       )}

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Input, NativeSelect, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core';
+import { Button, Checkbox, Input, NativeSelect, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useRef, useState } from 'react';
 import { useMutation, useQuery } from 'urql';
@@ -114,6 +114,14 @@ export function SubmitDialog({
             />
           )}
         </SimpleGrid>
+        <Checkbox
+          label={t('fields.preemptible')}
+          description={t('preemptibleHint')}
+          checked={values.qos === 'preemptible'}
+          onChange={(event) =>
+            setValues({ ...values, qos: event.currentTarget.checked ? 'preemptible' : '' })
+          }
+        />
         <Refusal error={error} />
         <Button type="submit" loading={fetching}>
           {t('submit')}
