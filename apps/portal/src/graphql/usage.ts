@@ -3,6 +3,7 @@ import { graphql } from './document';
 export const UsageQuery = graphql(`
   query UsageOf($by: String!, $from: String, $to: String, $tenant: String, $person: String, $course: String, $project: String) {
     usage(by: $by, from: $from, to: $to, tenant: $tenant, person: $person, course: $course, project: $project) {
+      by
       from
       to
       items {

@@ -36,7 +36,8 @@ export function UsageScreen(): ReactNode {
     variables: { by, ...selection },
     pause: !maySee,
   });
-  const usage = data?.usage;
+  // After a change of the grouping, the earlier report stays in `data` until the new one arrives.
+  const usage = data?.usage.by === by ? data.usage : undefined;
   if (!maySee)
     return (
       <Stack gap="lg">
