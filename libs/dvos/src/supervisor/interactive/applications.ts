@@ -22,6 +22,8 @@ const RESPOND_WITHIN_MS = 3_000;
 const RETRY_MS = 50;
 /** A failure that nobody has asked for within this time is dropped. */
 const KEEP_FAILURE_MS = 30_000;
+/** The end of a job stays known for this long, or the next poll of a second tab would submit it again. */
+const OTHER_TABS_MS = 1_500;
 const STOP_GRACE_MS = 10_000;
 const STOPPED = 'it was stopped';
 /** A shell's exit code for a command that it cannot find. */
@@ -127,7 +129,8 @@ export class Applications {
       });
     }
     await within(RESPOND_WITHIN_MS, start.done).catch((error: unknown) => {
-      forget();
+      if (this.#jobOf(start.task)) setTimeout(forget, OTHER_TABS_MS).unref();
+      else forget();
       throw error;
     });
     if (start.task) requireSameJob(start.task, request);
