@@ -29,7 +29,7 @@ export const JobReport = z
     ranks: z.int().describe("Slurm's tasks"),
     nodeCount: z.int(),
     scratchMiB: z.int().nullable(),
-    hasScript: z.boolean(),
+    reservedCpus: z.number().describe("Its CPUs as real ones, since a slice's share of a node is rounded up"),
     wait: JobWait.nullable(),
     stepSeconds: z.int().describe('The length of each sample'),
     samples: z

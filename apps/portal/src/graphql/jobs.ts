@@ -81,7 +81,7 @@ export const JobQuery = graphql(`
       ranks
       nodeCount
       scratchMiB
-      hasScript
+      reservedCpus
       wait {
         jobsAhead
         free {

@@ -25,7 +25,7 @@ export function jobReport(deps: ReportDeps, job: Job): JobReport {
     ranks: submission.request.ranks,
     nodeCount: size.parts,
     scratchMiB: submission.request.scratchMiB ?? null,
-    hasScript: submission.kind === 'batch',
+    reservedCpus,
     wait: job.state === 'PENDING' ? waitOf(deps.scheduling.state(), job) : null,
     ...samplesOf(run, size),
     moves: (run?.moves ?? []).map(({ atMs, from, to = null }) => ({

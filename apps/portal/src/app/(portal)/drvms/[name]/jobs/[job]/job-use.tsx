@@ -38,7 +38,12 @@ export function JobUse({ job, report }: { job: Job; report: Report }): ReactNode
           <Note>{t('noSamples')}</Note>
         ) : (
           <SimpleGrid cols={{ base: 1, md: 2 }}>
-            <Chart metric="cpus" requested={job.cpus} efficiency={report.cpuEfficiency} report={report} />
+            <Chart
+              metric="cpus"
+              requested={report.reservedCpus}
+              efficiency={report.cpuEfficiency}
+              report={report}
+            />
             <Chart
               metric="memoryMiB"
               requested={job.memoryMiB}
