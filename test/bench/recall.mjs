@@ -1,5 +1,5 @@
 // An owner's wait for 1 GiB that it has lent, from its submission to its job's start, against saving that job alone.
-// The peer is the suspension of the borrower, whose only large task is that job. Needs root and Debian's python3.
+// The peer is the saving step of the borrower's suspension, while it has only that job. Needs root and Debian's python3.
 import { Report } from './support/report.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
 
@@ -29,9 +29,12 @@ const untilRunning = (id) =>
   });
 
 async function timeOfSuspension() {
-  const { createdAt, endedAt } = await drvs('drvm suspend busy');
+  await drvs('drvm suspend busy');
+  const [{ id }] = (await stack.rest('GET', '/operations?kind=drvm.suspend')).items;
+  const { steps } = await stack.rest('GET', `/operations/${id}`);
   await drvs('drvm resume busy');
-  return Date.parse(endedAt) - Date.parse(createdAt);
+  const { startedAt, endedAt } = steps.find(({ name }) => name === 'save the programs');
+  return Date.parse(endedAt) - Date.parse(startedAt);
 }
 
 async function timeOfRecall() {
