@@ -1,6 +1,7 @@
 // Two departments on one node that they fill. Chemistry lends, and physics has more jobs than room.
 import { execFileSync } from 'node:child_process';
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile, succeed } from '../support/drvm-files.js';
 import { labTest } from '../support/lab.js';
@@ -113,7 +114,7 @@ print(before == hashlib.md5(data).digest())"`,
   });
 
   test('that cannot be saved is requeued at the deadline, with the cause', async () => {
-    await drvs('job policy idle --lend-idle 10s');
+    await drvs('job policy idle --lend-idle 20s');
     const id = await borrow(`trap '' TERM; flock held sh -c 'echo locked; sleep 3000'`);
     await until('it has its lock', async () => (await outputOf(id)).includes('locked'));
     await needRoom();
@@ -171,12 +172,17 @@ print(before == hashlib.md5(data).digest())"`,
 
   labTest('is requeued at the deadline if the pool is full', async () => {
     await drvs('job policy idle --lend-idle 10s');
-    const id = await borrow('head -c 50M /dev/urandom >/tmp/data; echo filled; sleep 3000');
-    await until('it holds its data', async () => (await outputOf(id)).includes('filled'));
+    // A running supervisor would not see a new mount.
+    await drvs('drvm stop busy');
     const folder = `${stack.data}/pool/drvms/${(await get('drvms/busy')).id}/state/checkpoints`;
-    const { uid, gid } = statSync(folder);
+    mkdirSync(folder, { recursive: true });
+    const { uid, gid } = statSync(dirname(folder));
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=1m,uid=${uid},gid=${gid}`, 'full', folder]);
     try {
+      await drvs('drvm start busy');
+      await untilJob('busy', own, { state: 'RUNNING' });
+      const id = await borrow('head -c 50M /dev/urandom >/tmp/data; echo filled; sleep 3000');
+      await until('it holds its data', async () => (await outputOf(id)).includes('filled'));
       await needRoom();
       await untilJob('busy', id, {
         restarts: 1,
