@@ -1,5 +1,6 @@
 /** The table `job_loan`, and the limits of slices that follow from it. A slice shrinks before another grows by its memory. */
 import { Injectable } from '@nestjs/common';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, sqlState } from '../../platform/database/sql-state.js';
 import { SpecPush } from '../state/spec-push.js';
@@ -149,17 +150,7 @@ export class LoanLedger {
       const nodeIds = slices.map(({ nodeId }) => nodeId);
       await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ANY(${nodeIds}::uuid[]) ORDER BY node_id, class FOR UPDATE`;
       const result = await change(tx);
-      for (const { id } of slices)
-        await tx.$executeRaw`
-          UPDATE slice SET spec_generation = nextval('slice_spec_generation'), loan_memory_mib = borrowed.mib - lent.mib,
-            loans = CASE WHEN borrowed.mib + lent.mib > 0 THEN
-              jsonb_build_object('lent', jsonb_build_object('cpus', lent.cpus, 'memoryMiB', lent.mib), 'borrowed', borrowed.each) END
-          FROM (SELECT coalesce(sum(cpus), 0) AS cpus, coalesce(sum(memory_mib), 0) AS mib
-              FROM job_loan WHERE ended_at IS NULL AND lender_slice_id = ${id}::uuid) lent,
-            (SELECT coalesce(sum(memory_mib), 0) AS mib, coalesce(jsonb_agg(jsonb_build_object(
-                'job', job, 'cpus', cpus, 'cpuMilli', cpu_milli, 'memoryMiB', memory_mib) ORDER BY job), '[]') AS each
-              FROM job_loan WHERE ended_at IS NULL AND started_at IS NOT NULL AND borrower_slice_id = ${id}::uuid) borrowed
-          WHERE slice.id = ${id}::uuid`;
+      for (const { id } of slices) await sliceRepository.applyJobLoans(tx, id);
       return result;
     });
   }
