@@ -28,14 +28,14 @@ export function applicationJobTests() {
   beforeAll(async () => {
     const server = fileURLToPath(new URL('../interactive/server.py', import.meta.url));
     await run(
-      `ssh lab@drvs 'mkdir -p .local/bin; cd .local/bin; cat >jupyter-lab; chmod +x jupyter-lab' <${server}`,
+      `ssh lab@drvs 'mkdir -p .local/bin; cd .local/bin; cat >jupyter-lab; chmod +x jupyter-lab; ln -s jupyter-lab board' <${server}`,
     );
   }, SLOW_MS);
   afterEach(async () => {
     await stop('jupyterlab');
     await rest('DELETE', 'settings/site.applications');
   }, SLOW_MS);
-  afterAll(() => sh('ana', 'rm .local/bin/jupyter-lab'), SLOW_MS);
+  afterAll(() => sh('ana', 'rm .local/bin/{jupyter-lab,board}'), SLOW_MS);
 
   test('waits for its turn, runs within its request, moves, and ends with its job', async () => {
     const blocker = await submit('beto', '-N 2 --exclusive --mem=50', gate('application'));
@@ -75,7 +75,7 @@ export function applicationJobTests() {
     expect(
       (await cli('carla', 'app', 'add', 'board', '--port', '6006', '--command', 'true')).stderr,
     ).toContain('NotAllowed');
-    await add('board', 'exec jupyter-lab', '--title', '<b>Board</b>');
+    await add('board', 'exec board', '--title', '<b>Board</b>');
     const app = await enter('board');
     expect(await shell(app, 'whoami')).toBe('ana');
     await expect(ask('61888', undefined, 'beto')).rejects.toThrow('nothing accepts');
