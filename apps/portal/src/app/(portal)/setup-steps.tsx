@@ -41,7 +41,7 @@ export function SetupSteps({ nodes }: { nodes: number }): ReactNode {
         </SmallButton>
       }
     >
-      <List size="sm">
+      <List size="sm" spacing={6}>
         {steps.map(({ key, href }) => (
           <List.Item key={key}>
             <Anchor component={Link} href={href} inherit>
