@@ -1,5 +1,6 @@
 #!/bin/sh
 export DRVS_AGENT_CONFIG="${DRVS_AGENT_CONFIG:-/etc/drvs/agent.conf}"
+export DRVS_PACKAGED_PROGRAMS=/usr/lib/drvs/programs
 [ $# -gt 0 ] || set -- --help
 # The copy that the package's postinst made. It keeps a copy for as long as a command line names its real path.
 release=$(readlink -e /var/lib/drvs-agent-releases/current) || {

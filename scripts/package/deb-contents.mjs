@@ -89,12 +89,16 @@ export function packagesWith({ node, nodeVersion, version }) {
       description: [
         'node agent of DRVS',
         'DRVS shares a cluster among departments as virtual machines that span nodes.',
-        'This package makes a machine a node of such a cluster.',
+        'This package makes a machine a node of such a cluster. It brings its own',
+        'runc, CRIU and micromamba, outside PATH.',
       ],
       depends: `${nodejs}, adduser, libc6 (>= 2.28)`,
-      recommends: 'dbus, ca-certificates',
-      suggests:
-        'runc (>= 1.2), gcc, libc6-dev, e2fsprogs, squashfs-tools, iproute2, nftables, wireguard-tools, slirp4netns, openssh-sftp-server, skopeo, qemu-system-x86, qemu-utils, mmdebstrap',
+      // A node for mol and batch DRVMs works without these.
+      recommends: [
+        'dbus, ca-certificates, iproute2, nftables, conntrack, iputils-arping, slirp4netns, wireguard-tools',
+        'e2fsprogs, squashfs-tools, openssh-sftp-server, skopeo, xz-utils, bzip2, zstd',
+      ].join(', '),
+      suggests: 'qemu-system-x86, qemu-utils, ovmf, mmdebstrap, nfs-common, quota',
       part: 'agent',
       files: {
         ...documentsOf('drvs-agent'),

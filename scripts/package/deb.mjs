@@ -1,6 +1,6 @@
 // Builds the Debian packages (docs/operating/packages.md) with dpkg-deb, for this machine's architecture. Needs no root.
 //
-//   npm run deb -- [--output FOLDER] [--revision N] [--fast]
+//   npm run deb -- [--output FOLDER] [--revision N] [--fast] [--programs tested|untested|none]
 import { execFile, execFileSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
@@ -11,6 +11,7 @@ import { parseArgs, promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { standaloneNode } from '../find-node.mjs';
 import { packagesWith } from './deb-contents.mjs';
+import { PACKAGED_PROGRAMS, packPrograms } from './programs.mjs';
 import { manifestOf, stage } from './runtime.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
@@ -36,11 +37,21 @@ async function run(command, ...args) {
  * @param {string} options.output the folder of the packages
  * @param {string} options.node a Node.js binary that can be copied alone, with its licence in ../LICENSE
  * @param {string} [options.revision] Debian's, after the version
- * @param {boolean} [options.isFast] larger files, built and installed in less time
+ * @param {boolean} [options.isFast] larger files, built and installed in less time, with programs that were fetched before
+ * @param {string} [options.programs] the versions of runc and CRIU that drvs-agent may bring: tested, untested or none
  * @param {string[]} [options.only] names of packages
  * @returns {Promise<Record<string, string>>} the file of each package
  */
-export async function buildPackages({ output, node, revision = '1', isFast = false, only }) {
+export async function buildPackages({
+  output,
+  node,
+  revision = '1',
+  isFast = false,
+  programs = 'tested',
+  only,
+}) {
+  if (!['tested', 'untested', 'none'].includes(programs))
+    throw new Error(`--programs is tested, untested or none, not "${programs}"`);
   if (!/^\d[\w.+~]*$/.test(revision)) throw new Error(`"${revision}" is not a revision, such as 2`);
   const host = await run('dpkg', '--print-architecture');
   const nodeVersion = await run(node, '-p', 'process.versions.node');
@@ -54,6 +65,11 @@ export async function buildPackages({ output, node, revision = '1', isFast = fal
     const architecture = contents.isPortable ? 'all' : host;
     const tree = await mkdtemp(join(tmpdir(), `${name}-`));
     try {
+      if (contents.part === 'agent' && programs !== 'none') {
+        const options = { isCached: isFast, allowsUntested: programs === 'untested' };
+        const { libc } = await packPrograms(join(tree, PACKAGED_PROGRAMS), options);
+        contents.depends = contents.depends.replace(/libc6 \(.*?\)/, `libc6 (>= ${libc})`);
+      }
       await fill(tree, name, version, contents);
       await writeControl(tree, { name, version, architecture }, contents);
       const file = join(output, `${name}_${version}_${architecture}.deb`);
@@ -134,11 +150,12 @@ async function main() {
       output: { type: 'string', default: join(root, 'dist/debian') },
       revision: { type: 'string' },
       fast: { type: 'boolean' },
+      programs: { type: 'string' },
     },
   });
   execFileSync(process.execPath, [join(root, 'scripts/build.mjs'), '--all'], { stdio: 'inherit' });
-  const { output, revision, fast: isFast } = values;
-  const files = await buildPackages({ output, node: await standaloneNode(), revision, isFast });
+  const { output, revision, fast: isFast, programs } = values;
+  const files = await buildPackages({ output, node: await standaloneNode(), revision, isFast, programs });
   console.log(Object.values(files).join('\n'));
 }
 

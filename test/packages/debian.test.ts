@@ -3,12 +3,15 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { readConfig, SETTING_NAMES } from '../../apps/api/src/platform/config/config.js';
 import { SITE_SETTING_NAMES } from '../../apps/cli/src/site-defaults.js';
 import { NAMES, parseConfig } from '../../apps/node-agent/src/config.js';
+import { versionOf } from '../../libs/dvos/src/host/programs.js';
+import { criuCommand } from '../../libs/dvos/src/linux/host/checkpoint/criu-programs.js';
+import { initProgramFolder } from '../../libs/dvos/src/supervisor/host/init-program.js';
 import { buildPackages } from '../../scripts/package/deb.mjs';
 import { describeWith } from '../support/requirements.js';
 
@@ -92,7 +95,7 @@ describe('the configuration files', () => {
   });
 });
 
-describeWith('debian-packaging')('the packages', () => {
+describeWith('debian-packaging', 'micromamba')('the packages', () => {
   let files: Record<string, string>;
   const installed = (path: string) => join(folder, 'root', path);
 
@@ -102,7 +105,7 @@ describeWith('debian-packaging')('the packages', () => {
     await mkdir(join(folder, 'node/bin'), { recursive: true });
     await writeFile(node, `#!/bin/sh\nexec '${process.execPath}' "$@"\n`, { mode: 0o755 });
     await writeFile(join(folder, 'node/LICENSE'), '');
-    files = await buildPackages({ output: folder, node, isFast: true });
+    files = await buildPackages({ output: folder, node, isFast: true, programs: 'untested' });
     for (const [name, file] of Object.entries(files)) {
       await run('dpkg-deb', ['--extract', file, installed('')]);
       await run('dpkg-deb', ['--control', file, join(folder, `${name}-control`)]);
@@ -116,7 +119,9 @@ describeWith('debian-packaging')('the packages', () => {
       lines.push(
         ...(await run('dpkg-deb', ['--contents', file], { maxBuffer: 16 << 20 })).stdout.trim().split('\n'),
       );
-    expect(lines.filter((line) => !/^[-d]rw[-x]r-[-x]r-[-x] root\/root /.test(line))).toEqual([]);
+    expect(lines.filter((line) => !/^([-d]rw[-x]r-[-x]r-[-x]|lrwxrwxrwx) root\/root /.test(line))).toEqual(
+      [],
+    );
     const paths = lines.filter((line) => line.startsWith('-')).map((line) => line.slice(line.indexOf(' ./')));
     expect(new Set(paths).size).toBe(paths.length);
     // dpkg deletes what it installed, so data must not be among it.
@@ -128,6 +133,18 @@ describeWith('debian-packaging')('the packages', () => {
     const { stdout } = await run('find', [installed(''), '-type', 'd', '-path', `*/${native}`]);
     const compared = await run('diff', ['-r', join(import.meta.dirname, '../..', native), stdout.trim()]);
     expect(compared.stdout).toBe('');
+  });
+
+  test('bring a runc and a CRIU that run, and a runc that loads libraries only from the package', async () => {
+    const programs = installed('usr/lib/drvs/programs');
+    const env = { LD_LIBRARY_PATH: join(programs, 'runc/lib') };
+    expect((await run(join(programs, 'runc/bin/runc'), ['features'], { env })).stdout).toContain('"time"');
+    const { stdout } = await run('readelf', ['--dynamic', join(programs, 'runc/bin/runc')]);
+    expect(stdout.match(/(?<=path: \[).*(?=\])/g)).toEqual(['/usr/lib/drvs/programs/runc/lib']);
+    expect(await versionOf(...criuCommand(join(programs, 'criu-forky')))).toMatch(/^4\./);
+    expect((await run(join(programs, 'micromamba/bin/micromamba'), ['--version'])).stdout).toMatch(/^\d+\./);
+    const compiled = basename(await initProgramFolder());
+    await run('diff', ['-r', await initProgramFolder(), join(programs, compiled)]);
   });
 
   test('have scripts that parse, and that name only files which the packages hold', async () => {

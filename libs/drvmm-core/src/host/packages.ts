@@ -101,9 +101,9 @@ export async function fromCondaForge(
   name: string,
   title: string,
   log: (text: string) => void,
+  installer = commandOf('micromamba', 'mamba', 'conda'),
 ): Promise<string | null> {
   // Its programs know their folder: it cannot be made elsewhere and moved.
-  const installer = commandOf('micromamba', 'mamba', 'conda');
   if (installer === undefined) return null;
   await installOnce(target, async () => {
     log(`installing ${title} from conda-forge (${basename(installer)})`);

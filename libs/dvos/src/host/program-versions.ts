@@ -3,23 +3,14 @@
 import { DrvsError, joinMessages, msg, type Verdict, verdictOf } from '@drvs/contracts';
 import { installedPackages, reasonOf } from '@drvs/drvmm-core/host';
 import { addGeneration, currentGeneration } from './program-generations.js';
-import { execute, type InstalledProgram } from './programs.js';
+import { type InstalledProgram, versionOf } from './programs.js';
 import { compareVersions, describeRange, isInRange, type VersionRange } from './tested-versions.js';
-
-const VERSION_TIMEOUT_MS = 10_000;
 
 export interface VersionedProgram {
   readonly name: string;
   readonly tested: VersionRange;
   /** The copy that the node uses, if it has one. Fetches nothing. */
   find(): Promise<InstalledProgram | undefined>;
-}
-
-async function versionOf(path: string): Promise<string> {
-  const output = await execute(path, ['--version'], { timeoutMs: VERSION_TIMEOUT_MS });
-  const version = /version:? v?(\d+(?:\.\d+)+)/i.exec(output)?.[1];
-  if (version === undefined) throw new Error(`${path} does not print its version`);
-  return version;
 }
 
 /** Undefined on a node that has none of the programs yet. */

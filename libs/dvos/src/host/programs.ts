@@ -1,4 +1,4 @@
-/** The host programs that drivers run: the host's own, or fetched when first needed. */
+/** The host programs that drivers run: the host's own, those of the agent's package, or fetched when first needed. */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import {
   reasonOf,
   searched,
 } from '@drvs/drvmm-core/host';
-import { currentGeneration } from './program-generations.js';
+import { currentGeneration, packagedCopyOf } from './program-generations.js';
 import { TESTED_VERSIONS } from './tested-versions.js';
 
 interface Source {
@@ -77,6 +77,7 @@ export type ProgramName = keyof typeof SOURCES;
 
 const SYSTEM_FOLDERS = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
 const DEFAULT_TIMEOUT_MS = 120_000;
+const VERSION_TIMEOUT_MS = 10_000;
 const MAX_ERROR_CHARACTERS = 4_000;
 
 /** By name and generation, so that a refresh takes effect in every agent of the host. */
@@ -103,6 +104,12 @@ export function isObtainable(name: ProgramName): boolean {
     (conda !== undefined && commandOf('micromamba', 'mamba', 'conda') !== undefined) ||
     (debian !== undefined && commandOf('apt-get') !== undefined)
   );
+}
+
+/** The micromamba in PATH, or else that of the agent's package. */
+export function micromamba(): string | undefined {
+  const packaged = packagedCopyOf('micromamba');
+  return commandOf('micromamba') ?? (packaged && join(packaged, 'bin/micromamba'));
 }
 
 const condaBase = (conda: string): string => join(programsFolder(), conda);
@@ -138,14 +145,16 @@ export async function installedProgram(name: ProgramName): Promise<InstalledProg
   if (path === undefined) return undefined;
   const debian = debianPackages(name).find((each) => path.startsWith(debianBase(each)));
   const isDebian = debian !== undefined;
-  if (!isDebian && (conda === undefined || !path.startsWith(condaBase(conda)))) return { path };
+  const isConda =
+    conda !== undefined && [condaBase(conda), condaFolder(conda)].some((each) => path.startsWith(each));
+  if (!isDebian && !isConda) return { path };
   const fetchInto = async (folder: string, allowUntested: boolean): Promise<string> => {
     // A generation replaces the folder for every program of that package.
     const siblings = (Object.keys(SOURCES) as ProgramName[]).filter((each) =>
       debianPackages(each).includes(debian!),
     );
     if (isDebian) for (const each of siblings) await fetchFromDebian(each, debian, folder);
-    else await fromCondaForge(folder, allowUntested ? conda! : condaSpec(name), name, () => {});
+    else await fromCondaForge(folder, allowUntested ? conda! : condaSpec(name), name, () => {}, micromamba());
     if (!isComplete(folder))
       throw new Error(`the node has no ${isDebian ? 'apt' : 'micromamba'} to fetch it with`);
     return join(folder, isDebian ? '' : 'bin', name);
@@ -203,6 +212,14 @@ async function fetchFromDebian(name: string, debian: string, target: string): Pr
   const script = `#!/bin/sh\nLD_LIBRARY_PATH='${libraries.join(':')}' exec '${path}' "$@"\n`;
   await writeFile(draft, script, { mode: 0o755 });
   await rename(draft, join(root, name));
+}
+
+/** @param args come before `--version` */
+export async function versionOf(path: string, ...args: string[]): Promise<string> {
+  const output = await execute(path, [...args, '--version'], { timeoutMs: VERSION_TIMEOUT_MS });
+  const version = /version:? v?(\d+(?:\.\d+)+)/i.exec(output)?.[1];
+  if (version === undefined) throw new Error(`${path} does not print its version`);
+  return version;
 }
 
 /** Without the agent's settings. */

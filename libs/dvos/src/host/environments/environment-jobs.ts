@@ -11,13 +11,14 @@ import {
   type RpcContext,
 } from '@drvs/contracts';
 import { Deadline, KeyedQueue } from '@drvs/drvmm-core/async';
-import { commandOf, reasonOf } from '@drvs/drvmm-core/host';
+import { reasonOf } from '@drvs/drvmm-core/host';
 import type { z } from 'zod';
 import type { Hierarchies } from '../cgroups/hierarchies.js';
 import { removeFolder } from '../images/child.js';
 import { requireFreeDisk, watched } from '../images/disk-watch.js';
 import { linesOf, printable } from '../images/image-job.js';
 import type { Pool } from '../pool/pool.js';
+import { micromamba } from '../programs.js';
 import { EnvironmentStore } from './environment-store.js';
 import {
   activationCommand,
@@ -188,7 +189,7 @@ function limitedLog(context: RpcContext): Log {
 }
 
 function requireInstaller(): string {
-  const installer = commandOf('micromamba');
+  const installer = micromamba();
   if (installer !== undefined) return installer;
   throw new DrvsError('StateConflict', 'the node has no micromamba, which builds environments', {
     hint: "Ask an administrator to install it in the PATH of the nodes' agents.",

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { commandOf, reasonOf } from '@drvs/drvmm-core/host';
 import { startChild } from '../../host/images/child.js';
+import { micromamba } from '../../host/programs.js';
 
 const INSTALL_TIMEOUT_MS = 30 * 60_000;
 /**
@@ -33,7 +34,7 @@ export function installApplication(store: string, name: ApplicationName): Promis
 
 async function install(folder: string, name: ApplicationName): Promise<void> {
   const { title, packages, argv } = APPLICATIONS[name];
-  const installer = commandOf('micromamba', 'mamba') ?? 'micromamba';
+  const installer = micromamba() ?? commandOf('mamba') ?? 'micromamba';
   const create = [
     'create',
     '--yes',

@@ -1,10 +1,11 @@
-/** Compiles the programs of libs/dvos/native when a node first needs them. The same sources and compiler give the same bytes. */
+/** Compiles the programs of libs/dvos/native when a node first needs them, unless its package has them. The same sources and compiler give the same bytes. */
 import { createHash } from 'node:crypto';
-import { chmod, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
+import { chmod, cp, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DrvsError } from '@drvs/contracts';
 import { installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
+import { packagedCopyOf } from '../../host/program-generations.js';
 import { execute, program } from '../../host/programs.js';
 
 export const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
@@ -138,6 +139,10 @@ async function build(
   for (const path of [...own, ...(await sourcesIn(IDENTITY_SOURCES))]) hash.update(await readFile(path));
   const folder = join(programsFolder(), `${name}-${hash.digest('hex').slice(0, 16)}`);
   await installOnce(folder, async () => {
+    // A copy, because running tasks use the folder after an upgrade has removed the package's.
+    const packaged = packagedCopyOf(folder);
+    const filter = (path: string): boolean => basename(path) !== '.complete';
+    if (packaged) return cp(packaged, folder, { recursive: true, verbatimSymlinks: true, filter });
     await mkdir(folder);
     await make(folder, own.filter(isUnit));
   });

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { hostUidOf, LINUX_UIDS_PER_DRVM, MAX_LINUX_DRVMS } from '@drvs/contracts';
 import type { Hierarchies } from '../../host/cgroups/hierarchies.js';
 import type { Privileges } from '../../host/privileges.js';
+import { packagedPrograms } from '../../host/program-generations.js';
 import { isObtainable } from '../../host/programs.js';
 import { readText } from '../../host/sysfs.js';
 
@@ -43,7 +44,9 @@ export function missingSupport(
   if (!/^Seccomp:/m.test(readText('/proc/self/status') ?? '')) {
     missing.push('the kernel has no seccomp. Use one that is built with CONFIG_SECCOMP_FILTER.');
   }
-  for (const name of PROGRAMS.filter((program) => !isObtainable(program))) {
+  for (const name of PROGRAMS.filter(
+    (each) => !isObtainable(each) && !(each === 'cc' && packagedPrograms()),
+  )) {
     missing.push(`${name} is missing, and no package manager can fetch it. Install it.`);
   }
   for (const path of privateFolders) {

@@ -71,15 +71,25 @@ const fetchedFolder = (): string => currentGeneration(criuBase());
 /** Whether the node has some CRIU, working or not. */
 export const hasCriu = (): boolean => hostCriu() !== undefined || isComplete(fetchedFolder());
 
-/** It needs a newer C library than the host's, so it starts through the loader that comes with it. */
-export async function fetchCriu(root = fetchedFolder()): Promise<string> {
+export async function downloadCriu(root: string): Promise<void> {
   if (!isComplete(root) && (await fromDebian(root, 'criu', 'CRIU', () => {}, DEBIAN_SUITE)) === null) {
     throw new Error('there is no apt to fetch it with');
   }
+}
+
+/** It needs a newer C library than the host's, so it starts through the loader that comes with it. */
+export function criuCommand(root: string): [string, ...string[]] {
   const triplet = readdirSync(join(root, 'usr/lib')).find((name) => name.includes('-linux-'))!;
   const libraries = join(root, 'usr/lib', triplet);
   const loader = readdirSync(libraries).find((name) => /^ld.*\.so/.test(name))!;
-  const criu = `exec '${libraries}/${loader}' --library-path '${libraries}' '${root}/usr/sbin/criu' "$@"`;
+  return [join(libraries, loader), '--library-path', libraries, join(root, 'usr/sbin/criu')];
+}
+
+/** @returns the path of a script that starts it */
+export async function fetchCriu(root = fetchedFolder()): Promise<string> {
+  await downloadCriu(root);
+  const [loader, option, libraries, path] = criuCommand(root);
+  const criu = `exec '${loader}' ${option} '${libraries}' '${path}' "$@"`;
   return join(await installScripts({ criu }), 'criu');
 }
 
