@@ -1,11 +1,11 @@
-import { globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { manualPath } from '../../apps/portal/src/manual/address.js';
 import { Manual } from '../../apps/portal/src/manual/manual.js';
 import { renderPage } from '../../apps/portal/src/manual/render.js';
-import { HELP_PAGES, helpPageOf } from '../../apps/portal/src/shell/help-pages.js';
+import { HELP_PAGES, helpPageOf, MEMBER_PAGES } from '../../apps/portal/src/shell/help-pages.js';
 
 const ROOT = join(import.meta.dirname, '../..');
 const manual = new Manual(join(ROOT, 'docs'), '');
@@ -29,6 +29,41 @@ describe('The Help link', () => {
   it.each(Object.entries(HELP_PAGES))('leads from %s to %s, which exists', async (route, page) => {
     expect(helpPageOf(route.replace(/\[\w+]/g, 'quimica~aula'))).toBe(page);
     expect(await isServed(manualPath(page))).toBe(true);
+  });
+
+  it.each([...Object.keys(MEMBER_PAGES), '/set-password'])(
+    "leads a member from %s to the student's page in their language",
+    async (route) => {
+      const [english, spanish] = ['en', 'es'].map((locale) =>
+        manualPath(helpPageOf(route.replace('[name]', 'lab'), { role: 'member', locale })),
+      );
+      expect([english, spanish].map((url) => url.split('#')[0])).toEqual([
+        '/manual/start/student',
+        '/manual/es/estudiante',
+      ]);
+      expect([await isServed(english), await isServed(spanish)]).toEqual([true, true]);
+    },
+  );
+});
+
+describe('The first pages', () => {
+  const textsOf = (messages) =>
+    Object.values(messages).flatMap((each) => (typeof each === 'string' ? each : textsOf(each)));
+
+  it.each([
+    ['start/student.md', 'en'],
+    ['start/researcher.md', 'en'],
+    ['start/teacher.md', 'en'],
+    ['es/estudiante.md', 'es'],
+  ])('%s names only labels that the portal has', (page, locale) => {
+    const read = (path) => readFileSync(join(ROOT, path), 'utf8');
+    const known = textsOf(JSON.parse(read(`apps/portal/src/messages/${locale}.json`)));
+    // Bold text is a label if it begins with a capital and is no sentence.
+    const labels = [...read(`docs/${page}`).matchAll(/\*\*(.+?)\*\*/g)]
+      .map(([, text]) => text)
+      .filter((text) => /^[A-Z][^.]*$/.test(text));
+    expect(labels.length).toBeGreaterThan(3);
+    expect(labels.filter((label) => ![...known, 'JupyterLab', 'VS Code'].includes(label))).toEqual([]);
   });
 });
 

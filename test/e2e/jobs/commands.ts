@@ -5,6 +5,7 @@ import { expect, jest, test } from '@jest/globals';
 import { labDescribe, labTest } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { ROOT } from '../../support/stack.js';
+import { isAsWritten, parseTaskPage } from '../../support/task-page.js';
 import { drvm, SLOW_MS, spawn, stack, succeeded, until } from '../linux-cluster/lab.js';
 import {
   activeJobs,
@@ -187,5 +188,13 @@ export function commandTests() {
     const job = await stack.json('job', 'submit', 'lab', file, '--mem', '50M', '--arg', 'a b', '--wait');
     expect(job).toMatchObject({ name: 'local.sh', state: 'COMPLETED' });
     expect(await stack.drvs('job', 'output', 'lab', job.id)).toEqual(succeeded('a b 50\n'));
+  });
+
+  test('the example of the researcher’s page prints what the page says', async () => {
+    const page = readFileSync(`${ROOT}/docs/start/researcher.md`, 'utf8');
+    writeFileSync(`${home}/pi.sh`, /^```bash\n(.*?)^```$/ms.exec(page)[1]);
+    const [{ script, output }] = parseTaskPage(page)[0].blocks;
+    const { stdout } = await bash(script);
+    expect(isAsWritten(output.text, stdout) ? output.text : stdout).toBe(output.text);
   });
 }

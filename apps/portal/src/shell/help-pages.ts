@@ -1,13 +1,13 @@
 /** The manual's page for each route of the portal. Of two routes that match a path, the first counts. */
 export const HELP_PAGES: Readonly<Record<string, string>> = {
-  '/': 'using/portal.md',
+  '/': 'start/administrator.md',
   '/account': 'using/portal.md#departments-and-accounts',
   '/activity': 'operating/security.md#audit',
   '/alerts': 'operating/alerts.md',
   '/alerts/rules': 'operating/alerts.md#default-rules',
   '/backups': 'operating/backups.md',
-  '/courses': 'using/courses.md',
-  '/courses/new': 'using/portal.md#courses',
+  '/courses': 'start/teacher.md',
+  '/courses/new': 'start/teacher.md#create-the-course',
   '/courses/[course]': 'using/courses.md#people',
   '/departments': 'using/portal.md#departments-and-accounts',
   '/drvms': 'using/portal.md#many-at-once',
@@ -25,7 +25,7 @@ export const HELP_PAGES: Readonly<Record<string, string>> = {
   '/forgot-password': 'operating/accounts.md#invitation-and-reset-links',
   '/groups': 'using/sharing.md#groups',
   '/images': 'using/images.md',
-  '/jobs': 'using/jobs.md',
+  '/jobs': 'start/researcher.md',
   '/login': 'operating/accounts.md',
   '/network': 'using/linux-network.md#external-hosts',
   '/nodes': 'operating/inventory.md',
@@ -33,7 +33,7 @@ export const HELP_PAGES: Readonly<Record<string, string>> = {
   '/open': 'using/applications.md',
   '/operations': 'operating/operations.md',
   '/plans': 'operating/plans.md',
-  '/set-password': 'operating/accounts.md#invitation-and-reset-links',
+  '/set-password': 'start/student.md#sign-in',
   '/settings': 'cli-reference.md#setting',
   '/software': 'using/software.md',
   '/storage': 'operating/linux-nodes.md#storage-pools',
@@ -42,9 +42,26 @@ export const HELP_PAGES: Readonly<Record<string, string>> = {
   '/what-if': 'operating/plans.md#what-if',
 };
 
+/** The routes on which a member, such as a student, gets another page. */
+export const MEMBER_PAGES: Readonly<Record<string, string>> = {
+  '/': 'start/student.md',
+  '/drvms/[name]/files': 'start/student.md#your-files',
+};
+
+export const SPANISH_PAGES: Readonly<Record<string, string>> = {
+  'start/student.md': 'es/estudiante.md',
+  'start/student.md#sign-in': 'es/estudiante.md#ingresar',
+  'start/student.md#your-files': 'es/estudiante.md#sus-archivos',
+};
+
 const matches = (route: string, path: string): boolean =>
   new RegExp(`^${route.replace(/\[\w+]/g, '[^/]+')}/?$`).test(path);
 
+const pageIn = (pages: Readonly<Record<string, string>>, path: string): string | undefined =>
+  Object.entries(pages).find(([route]) => matches(route, path))?.[1];
+
 /** The page for a path of the portal; the manual's contents for a path without one. */
-export const helpPageOf = (path: string): string =>
-  Object.entries(HELP_PAGES).find(([route]) => matches(route, path))?.[1] ?? 'README.md';
+export function helpPageOf(path: string, { role, locale }: { role?: string; locale?: string } = {}): string {
+  const page = (role === 'member' && pageIn(MEMBER_PAGES, path)) || (pageIn(HELP_PAGES, path) ?? 'README.md');
+  return (locale === 'es' && SPANISH_PAGES[page]) || page;
+}

@@ -2,6 +2,7 @@ import type { Metadata } from 'next';
 import { notFound } from 'next/navigation';
 import { getLocale, getTranslations } from 'next-intl/server';
 import type { ReactNode } from 'react';
+import { languageOf } from '@/manual/address';
 import { installedManual } from '@/manual/installed';
 import type { ManualPage } from '@/manual/render';
 import classes from './manual.module.css';
@@ -11,8 +12,10 @@ interface Props {
   params: Promise<{ page?: string[] }>;
 }
 
-async function pageOf({ params }: Props): Promise<ManualPage> {
-  return (await installedManual().page((await params).page?.join('/') ?? '')) ?? notFound();
+const pathOf = async ({ params }: Props): Promise<string> => (await params).page?.join('/') ?? '';
+
+async function pageOf(props: Props): Promise<ManualPage> {
+  return (await installedManual().page(await pathOf(props))) ?? notFound();
 }
 
 export async function generateMetadata(props: Props): Promise<Metadata> {
@@ -22,14 +25,21 @@ export async function generateMetadata(props: Props): Promise<Metadata> {
 /** Needs no session: it also explains how to sign in. */
 export default async function Page(props: Props): Promise<ReactNode> {
   const { html } = await pageOf(props);
+  const language = languageOf(await pathOf(props));
   const t = await getTranslations('manual');
   return (
     <div className={classes.frame}>
       <ManualHeader />
       <main>
-        {(await getLocale()) !== 'en' && <p className={classes.language}>{t('inEnglish')}</p>}
-        {/* biome-ignore lint/security/noDangerouslySetInnerHtml: our own pages, whose raw HTML renderPage escapes */}
-        <article lang="en" className={`card ${classes.page}`} dangerouslySetInnerHTML={{ __html: html }} />
+        {language === 'en' && (await getLocale()) !== 'en' && (
+          <p className={classes.language}>{t('inEnglish')}</p>
+        )}
+        <article
+          lang={language}
+          className={`card ${classes.page}`}
+          // biome-ignore lint/security/noDangerouslySetInnerHtml: our own pages, whose raw HTML renderPage escapes
+          dangerouslySetInnerHTML={{ __html: html }}
+        />
       </main>
     </div>
   );
