@@ -39,9 +39,9 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs token create ci --drvm lab --access use',
   ],
   'drvm create': [
-    'drvs drvm create aula --tenant fisica --cpu 2 --memory 1Gi --disk 8Gi --nodes 2',
-    'drvs drvm create aula --tenant fisica --cpu 2 --memory 1Gi --nodes node1,node2 --dry-run',
-    'drvs drvm create alumno --tenant fisica --cpu 0.5 --memory 256Mi --count 30',
+    'drvs drvm create aula --tenant fisica --dvos linux --cpu 2 --memory 1Gi --disk 8Gi --nodes 2',
+    'drvs drvm create aula --tenant fisica --dvos linux --cpu 2 --memory 1Gi --nodes node1,node2 --dry-run',
+    'drvs drvm create alumno --tenant fisica --dvos linux --cpu 0.5 --memory 1Gi --count 30',
     'drvs drvm create --tenant fisica --from course.json',
   ],
   'drvm owner': ['drvs drvm owner aula ana', 'drvs drvm owner aula --none'],
@@ -142,17 +142,17 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm lease aula --for 30d --idle stop:2h',
   ],
   'template change': ['drvs template change redes --memory 1Gi --unset require'],
-  'template create': ['drvs template create redes --cpu 0.5 --memory 512Mi --nodes 2'],
+  'template create': ['drvs template create redes --dvos linux --cpu 0.5 --memory 1Gi'],
   'batch submit': [
     'drvs batch submit nightly render.wasm --frame 12',
     'drvs batch submit nightly --each --node node2 /render.wasm --frame',
   ],
   'batch get': ['drvs batch get nightly 12'],
   run: [
-    'drvs run aula program.wasm one two',
-    'drvs run aula --detach --node node2 --env MODE=fast /bin/primes 1000000',
+    'drvs run aula python3 fit.py one two',
+    'drvs run aula --detach --node node2 --env MODE=fast ./simulate.sh',
   ],
-  console: ['drvs console aula', 'drvs console aula --attach 1', 'drvs console aula /bin/top'],
+  console: ['drvs console aula', 'drvs console aula --attach 1', 'drvs console aula top'],
   'job loans': ['drvs job loans lab'],
   'app list': ['drvs app list lab'],
   'app open': [
@@ -195,11 +195,11 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   runs: ['drvs runs aula --limit 5'],
   output: ['drvs output aula', 'drvs output aula 3'],
   cp: [
-    'drvs cp results.csv notes.txt aula:/data/',
-    'drvs cp -r aula:/data backup',
-    'drvs cp --zip aula:/data data.zip',
+    'drvs cp results.csv notes.txt aula:/home/data/',
+    'drvs cp -r aula:/home/data backup',
+    'drvs cp --zip aula:/home/data data.zip',
   ],
-  edit: ['drvs edit aula:/data/notes.txt'],
+  edit: ['drvs edit aula:/home/data/notes.txt'],
   'op list': ['drvs op list --drvm aula --state failed'],
   top: ['drvs top aula'],
   events: ['drvs events --follow', 'drvs events --since 120 --json'],
@@ -254,6 +254,9 @@ const NAMES: Readonly<Record<string, string>> = {
 export function examplesOf(path: string, command: Command): readonly string[] {
   return EXAMPLES[path] ?? [made(path, command)];
 }
+
+/** Without the example that is made by filling in the usage line. */
+export const writtenExamplesOf = (path: string): readonly string[] => EXAMPLES[path] ?? [];
 
 /** Appends the examples to the help of every command. */
 export function addExamples(program: Command): void {

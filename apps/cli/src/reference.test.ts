@@ -30,6 +30,17 @@ test('docs/cli-reference.md is what the commands take', async () => {
   expect(await readFile(file, 'utf8')).toBe(text);
 });
 
+test('the reference names every option under its command', () => {
+  const sections = commandReference(newProgram()).split(/^#+ /m);
+  const missing = leavesOf(newProgram()).flatMap(({ path, command }) => {
+    const section = sections.findLast((each) => each.startsWith(`${path}\n`)) ?? '';
+    return optionsOf(command)
+      .filter(({ long }) => !new RegExp(`${long}(?![\\w-])`).test(section))
+      .map(({ long }) => `${path} ${long}`);
+  });
+  expect(missing).toEqual([]);
+});
+
 describe('every command', () => {
   const leaves = leavesOf(newProgram());
 
