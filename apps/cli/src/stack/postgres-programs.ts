@@ -5,13 +5,13 @@
  *  1. what the machine has, when it is not older than the version that DRVS is tested with;
  *  2. conda-forge's build of that version, where there is a micromamba, mamba or conda to install it;
  *  3. what the machine has, when it is not too old;
- *  4. the packages of its Debian or Ubuntu, unpacked into a folder of ours.
+ *  4. the packages of its Debian or Ubuntu, unpacked into a folder of ours, when they are not too old.
  *
  * None of them needs root or changes the system.
  */
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { valueOr } from '@drvs/contracts';
@@ -41,7 +41,7 @@ export interface PostgresPrograms {
 /**
  * @param cluster where a cluster is or will be
  * @param report receives progress messages
- * @throws Failure NoPostgres
+ * @throws Failure NoPostgres, also for a cluster of a version that the API refuses
  */
 export async function findPostgres(
   cluster: string | null = null,
@@ -49,12 +49,21 @@ export async function findPostgres(
 ): Promise<PostgresPrograms> {
   const folder = programsFolder();
   const made = cluster === null ? null : majorOf(cluster);
+  if (made !== null && made < OLDEST_MAJOR) {
+    throw new Failure(
+      'NoPostgres',
+      `the database in ${cluster} was created by PostgreSQL ${made}, and DRVS needs ${OLDEST_MAJOR} or newer`,
+      {
+        hint: 'If this stack has never started, discard its data folder with `drvs down --purge`, or use another --data. Otherwise convert the database with pg_upgrade.',
+      },
+    );
+  }
   const major = made ?? TESTED_MAJOR;
   const tried: string[] = [];
   const attempt = async (what: string, install: () => Promise<string | null>) => {
     try {
       const target = await install();
-      return target === null ? null : await programsBelow(target);
+      return target === null ? null : await usableProgramsBelow(target);
     } catch (error) {
       tried.push(`${what}: ${reasonOf(error)}`);
       return null;
@@ -78,17 +87,29 @@ export async function findPostgres(
       fromDebian(join(folder, `${debian}-debian`), debian, 'PostgreSQL', report),
     ));
   if (found) return found;
+  const failures = tried.join('; ');
+  const present = own[0]
+    ? `the PostgreSQL on this machine is ${own[0].version}, and DRVS needs ${OLDEST_MAJOR} or newer`
+    : 'there is no PostgreSQL on this machine';
   throw new Failure(
     'NoPostgres',
     made === null
-      ? `there is no PostgreSQL on this machine${tried.length > 0 ? `, and none could be fetched (${tried.join('; ')})` : ''}`
-      : `the database in ${cluster} was created by PostgreSQL ${made}, which is not on this machine${tried.length > 0 ? ` and could not be fetched (${tried.join('; ')})` : ''}`,
+      ? `${present}${failures && `; none could be fetched (${failures})`}`
+      : `the database in ${cluster} was created by PostgreSQL ${made}, which is not on this machine${failures && ` and could not be fetched (${failures})`}`,
     {
       hint:
-        `Install it (apt install postgresql${made === null ? '' : `-${made}`}, or micromamba, which is then used to fetch it), ` +
+        `Install micromamba, which is then used to fetch it, or install ${made === null ? `PostgreSQL ${OLDEST_MAJOR} or newer` : `it (apt install postgresql-${made})`}, ` +
         'or set DATABASE_URL to a PostgreSQL (15 or newer) of your own.',
     },
   );
+}
+
+/** Removes a download that is too old, so that it is fetched again once the system's packages are newer. */
+export async function usableProgramsBelow(target: string): Promise<PostgresPrograms> {
+  const programs = await programsBelow(target);
+  if (majorIn(programs) >= OLDEST_MAJOR) return programs;
+  await rm(target, { recursive: true });
+  throw new Error(`its PostgreSQL ${programs.version} is too old`);
 }
 
 /** The version of the cluster in a folder; null when there is none yet. */
