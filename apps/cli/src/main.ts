@@ -5,6 +5,9 @@ import { Shell } from './shell.js';
 
 const EXIT_BROKEN_PIPE = 141;
 
+// Windows would look for `notepad` or `tar` in the current directory first, which may hold a download.
+if (process.platform === 'win32') process.env.NoDefaultCurrentDirectoryInExePath = '1';
+
 const shell = new Shell();
 // The reader of a pipe may leave when it has seen enough (`| head`): then nothing is reported.
 for (const stream of [shell.stdout, shell.stderr]) {

@@ -14,6 +14,11 @@ import {
 import { Failure } from '../failure.js';
 import type { ApiClient } from './client.js';
 
+/** Linux reads this much of a script's first line. */
+const HEAD_BYTES = 256;
+/** The carriage return becomes part of the interpreter's name. After an option it may do no harm, as in `perl -w`. */
+const DOS_SHEBANG = /^#! *(\S*\/env +)?\S+\r\n/;
+
 export async function statInside(api: ApiClient, drvm: string, path: string): Promise<FileStat | null> {
   try {
     return (await api.get('/drvms/{drvm}/files', { drvm, query: { path, stat: true } })) as FileStat;
@@ -52,8 +57,17 @@ export async function assertFormat(
 ): Promise<void> {
   const file = await open(path);
   try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(16), 0, 16, 0);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
     const head = buffer.toString('latin1', 0, bytesRead);
+    if (nativePrograms && DOS_SHEBANG.test(head)) {
+      throw new DrvsError(
+        format.errorCode,
+        `${path} has Windows line ends (CRLF), so Linux cannot find its interpreter`,
+        {
+          hint: 'Save it with LF line ends, or convert it with dos2unix.',
+        },
+      );
+    }
     if (head.startsWith(format.magic) || (nativePrograms && head.startsWith('#!'))) return;
     const looksLike = head.startsWith('\x7fELF')
       ? 'it is a Linux executable (ELF)'

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { usage } from '../failure.js';
 import { formatInstant, parseTime } from '../quantities.js';
 import { Shell } from '../shell.js';
-import { batchOf, download, outcomeOf } from './course-files.js';
+import { archiveName, batchOf, download, outcomeOf } from './course-files.js';
 import { COURSE } from './course-roster.js';
 
 const renderAssignment = ({ name, path, dueAt }: AssignmentView): string =>
@@ -111,7 +111,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
   command('collect', 'download the copies as one zip archive')
     .option('-o, --output <file>', 'a new file for the archive (default: ASSIGNMENT.zip)')
     .action(async (course: string, assignment: string, { output }: { output?: string }) => {
-      const file = output ?? `${assignment.replace(/[^\w-]/g, '-')}.zip`;
+      const file = output ?? archiveName(assignment);
       const { items } = await shell.api.get('/courses/{course}/assignments/{assignment}/submissions', {
         course,
         assignment,

@@ -1,21 +1,26 @@
-import { statSync } from 'node:fs';
-import { posix } from 'node:path';
+import { realpathSync, statSync } from 'node:fs';
+import { posix, resolve } from 'node:path';
+import { valueOr } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { statInside } from '../api/upload.js';
 import { copyArchive } from '../copy/copy-archive.js';
 import { copyIn } from '../copy/copy-in.js';
 import { copyOut } from '../copy/copy-out.js';
-import { nameOf, Transfer } from '../copy/transfer.js';
+import { drvmPaths, localPaths } from '../copy/path-rules.js';
+import { Transfer } from '../copy/transfer.js';
 import { bodyOf, EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
+/** These failures concern one source, so the others are still copied. */
+const SOURCE_FAILURES = ['NotFound', 'NotAFile', 'WrongUsage', 'InvalidInput', 'AlreadyExists'];
+
 export type Place = { drvm: string; path: string } | { drvm: null; path: string };
 
-/** `DRVM:/path` is inside; anything else is here. `./a:/b` is here, as with scp. */
-export function parsePlace(text: string): Place {
+/** `DRVM:/path` is inside; anything else is here. `./a:/b` is here, as with scp, and so is `C:/b` on Windows. */
+export function parsePlace(text: string, paths = localPaths): Place {
   const match = /^([a-z0-9][a-z0-9~-]*):(.*)$/i.exec(text);
-  if (!match) return { drvm: null, path: text };
+  if (!match || paths.hasDrive(text)) return { drvm: null, path: text };
   if (!match[2]!.startsWith('/')) {
     throw usage(`"${text}" does not name a path inside the DRVM`, `Write ${match[1]}:/${match[2]}.`);
   }
@@ -44,9 +49,14 @@ export function registerCopy(program: Command, shell: Shell): void {
         rest: string[],
         options: { recursive?: boolean; zip?: boolean; preserve?: boolean },
       ) => {
-        const typed = [first, ...rest.slice(0, -1)];
-        const target = parsePlace(rest.at(-1)!);
-        const drvm = drvmOf(typed.map(parsePlace), target);
+        const typed = [first, ...rest.slice(0, -1)].flatMap((source) =>
+          parsePlace(source).drvm === null ? localPaths.expand(source) : source,
+        );
+        const target = pinned(parsePlace(rest.at(-1)!));
+        const drvm = drvmOf(
+          typed.map((source) => parsePlace(source)),
+          target,
+        );
         if (options.zip && (typed.length > 1 || target.drvm !== null))
           throw usage('--zip needs one source in a DRVM', 'Write drvs cp --zip DRVM:/directory FILE.zip.');
         const abort = new AbortController();
@@ -63,7 +73,7 @@ export function registerCopy(program: Command, shell: Shell): void {
         );
         try {
           if (options.zip) await copyArchive(transfer, parsePlace(first).path, target.path);
-          else if (typed.length === 1) await copy(transfer, first, target);
+          else if (typed.length === 1) await copy(transfer, typed[0]!, target);
           else await copySeveral(transfer, typed, target);
         } catch (error) {
           abort.signal.throwIfAborted();
@@ -78,6 +88,14 @@ export function registerCopy(program: Command, shell: Shell): void {
         );
       },
     );
+}
+
+/** Resolves the links on the way to a local directory now, since the download could replace one of them. */
+function pinned(target: Place): Place {
+  const { drvm, path } = target;
+  if (drvm !== null || path === '-') return target;
+  const real = valueOr(() => (statSync(path).isDirectory() ? realpathSync.native(path) : null), null);
+  return real === null || real === resolve(path) ? target : { drvm, path: real };
 }
 
 /** The one DRVM that has either all the sources or the target. */
@@ -109,7 +127,8 @@ async function copySeveral(transfer: Transfer, typed: readonly string[], target:
       'With several sources, the target must be an existing directory.',
     );
   }
-  const names = typed.flatMap((source) => nameOf(source.slice(source.indexOf(':/') + 1)) ?? []);
+  const paths = target.drvm === null ? drvmPaths : localPaths;
+  const names = typed.flatMap((source) => paths.nameOf(source.slice(source.indexOf(':/') + 1)) ?? []);
   const seen = new Set<string>();
   const repeated = names.find((name) => seen.size === seen.add(name).size);
   if (repeated !== undefined)
@@ -122,7 +141,7 @@ async function copySeveral(transfer: Transfer, typed: readonly string[], target:
       await copy(transfer, source, target);
     } catch (error) {
       const { code, message, hint } = bodyOf(error);
-      const isOwn = error instanceof Failure && ['NotFound', 'NotAFile', 'WrongUsage'].includes(code);
+      const isOwn = error instanceof Failure && SOURCE_FAILURES.includes(code);
       if (!isOwn && code !== 'StorageDamaged') throw error;
       transfer.failed(source, [message, hint].filter(Boolean).join('. '));
     }

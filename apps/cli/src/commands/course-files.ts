@@ -23,6 +23,8 @@ import {
 } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { sleep } from '../api/client.js';
+import { localPaths } from '../copy/path-rules.js';
+import { uploadMode } from '../copy/upload-mode.js';
 import { Failure, usage } from '../failure.js';
 import { onOneLine, renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
@@ -91,7 +93,7 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
     .argument('[path]', 'inside each DRVM', '/home')
     .option('-o, --output <file>', 'a new file for the archive (default: COURSE.zip)')
     .action(async (name: string, path: string, { output }: { output?: string }) => {
-      const file = output ?? `${name.replace(/[^\w-]/g, '-')}.zip`;
+      const file = output ?? archiveName(name);
       await download(shell, file, () =>
         shell.api.open('get', '/courses/{course}/archive', {
           course: name,
@@ -135,11 +137,12 @@ export function batchOf(sources: readonly string[]): Buffer {
         hint: 'Split it into several.',
       });
     }
-    const mode = stats.mode & 0o100 ? 0o755 : 0o644;
+    const mode = uploadMode(local, stats) & 0o100 ? 0o755 : 0o644;
     batch.add({ path, kind: 'file', mode, modifiedMs: 0, size: 0 }, readFileSync(local));
   };
   try {
-    for (const source of sources) add(source, basename(source) === '.' ? '' : basename(resolve(source)), 0);
+    for (const source of sources.flatMap((each) => localPaths.expand(each)))
+      add(source, basename(source) === '.' ? '' : basename(resolve(source)), 0);
   } catch (error) {
     const { path, code } = error as NodeJS.ErrnoException;
     if (path === undefined) throw error;
@@ -176,6 +179,9 @@ function renderHandOut({ path, files, replace, delivered, deliveries }: HandOutV
   );
   return `${lines.map(onOneLine).join('\n')}\n`;
 }
+
+export const archiveName = (name: string): string =>
+  localPaths.usableName(`${name.replace(/[^\w-]/g, '-')}.zip`);
 
 /** The file appears only when it is whole. */
 export async function download(shell: Shell, file: string, open: () => Promise<Readable>): Promise<void> {

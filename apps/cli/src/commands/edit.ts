@@ -1,12 +1,16 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import type { Command } from 'commander';
+import { localPaths } from '../copy/path-rules.js';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
 import { parsePlace } from './copy.js';
+
+/** An editor that ends so soon has passed the file to a window that was already open. */
+const DETACHED_WITHIN_MS = 1_500;
 
 export function registerEdit(program: Command, shell: Shell): void {
   program
@@ -25,8 +29,9 @@ export function registerEdit(program: Command, shell: Shell): void {
         });
       }
       const folder = mkdtempSync(join(tmpdir(), 'drvs-edit-'));
-      const copy = join(folder, posix.basename(path));
+      const copy = localPaths.below(folder, localPaths.usableName(posix.basename(path)));
       writeFileSync(copy, text);
+      const startedAtMs = performance.now();
       let isSaved: boolean;
       try {
         await runEditor(shell, copy);
@@ -45,6 +50,10 @@ export function registerEdit(program: Command, shell: Shell): void {
           },
         );
       }
+      if (!isSaved && shell.stderr.isTTY && performance.now() - startedAtMs < DETACHED_WITHIN_MS)
+        shell.note(
+          'drvs: the editor returned at once. Set EDITOR to a command that waits, such as `code --wait`.',
+        );
       rmSync(folder, { recursive: true });
       shell.result({ path, isSaved }, () => (isSaved ? `saved ${path}\n` : 'no changes\n'));
     });
@@ -52,9 +61,18 @@ export function registerEdit(program: Command, shell: Shell): void {
 
 /** The variable may have arguments, as in `code --wait`. */
 async function runEditor({ env, interrupts }: Shell, file: string): Promise<void> {
-  const editor = env.VISUAL || env.EDITOR || 'vi';
+  const editor = env.VISUAL || env.EDITOR || (localPaths.isWindows ? 'notepad' : 'vi');
   // Ctrl-C belongs to the editor.
   using _ = interrupts.take(() => undefined);
-  const [code] = await once(spawn('sh', ['-c', `${editor} "$1"`, 'sh', file], { stdio: 'inherit' }), 'exit');
+  const [code] = await once(startEditor(editor, file), 'exit');
   if (code !== 0) throw new Error(`the editor (${editor}) failed`);
+}
+
+/** The file's name comes from the DRVM, so it is never part of the text that the shell parses. */
+function startEditor(editor: string, file: string): ChildProcess {
+  // A path with spaces, such as one below C:\Program Files or /Applications.
+  const command = editor.includes(' ') && existsSync(editor) ? `"${editor}"` : editor;
+  if (!localPaths.isWindows) return spawn('sh', ['-c', `${command} "$1"`, 'sh', file], { stdio: 'inherit' });
+  const env = { ...process.env, DRVS_EDITED_FILE: file };
+  return spawn(`${command} "%DRVS_EDITED_FILE%"`, { shell: true, stdio: 'inherit', env });
 }

@@ -3,6 +3,7 @@ import { createWriteStream, existsSync, renameSync, rmSync, writeFileSync } from
 import { pipeline } from 'node:stream/promises';
 import type { DiskPart } from '@drvs/contracts';
 import type { Command } from 'commander';
+import { localPaths } from '../copy/path-rules.js';
 import { Failure, usage } from '../failure.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -19,7 +20,7 @@ export function registerGuestExport(group: Command, shell: Shell): void {
     .option('-o, --output <file>', 'a new file (default: DRVM-GUEST.qcow2)')
     .action(async (reference: string, guest: string, options: { output?: string }) => {
       const { id: drvm, name, firmware } = await shell.api.get('/drvms/{drvm}', { drvm: reference });
-      const { output = `${name}-${guest}.qcow2` } = options;
+      const { output = localPaths.usableName(`${name}-${guest}.qcow2`) } = options;
       const files: [DiskPart, string][] = [['disk', output]];
       if (firmware === 'uefi') files.unshift(['firmware', `${output}.fd`]);
       const taken = files.find(([, path]) => existsSync(path));

@@ -170,7 +170,11 @@ async function archiveAt(
 
 function packed(folder: string): Readable {
   const archive = new PassThrough();
-  const tar = spawn('tar', ['-cf', '-', '-C', folder, '.'], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const tar = spawn('tar', ['-cf', '-', '-C', folder, '.'], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    // Otherwise the tar of macOS adds a `._NAME` member for each file with extended attributes.
+    env: { ...process.env, COPYFILE_DISABLE: '1' },
+  });
   const fail = () => archive.destroy(new Failure('FileUnreadable', `tar could not read ${folder}`));
   tar.on('error', fail).on('close', (code) => (code === 0 ? archive.end() : fail()));
   return tar.stdout.pipe(archive, { end: false }).on('close', () => tar.kill());

@@ -88,6 +88,15 @@ describe('a program that is run attached', () => {
     expect(start.program).toMatch(/^\/tmp\/run\/[0-9a-f]{64}\.wasm$/);
   });
 
+  test('a script with Windows line ends is refused before its upload', async () => {
+    const script = join(folder, 'count.py');
+    await writeFile(script, '#!/usr/bin/env python3\r\nprint(1)\r\n');
+    await using peer = await HttpPeer.start((_, response) => json(response, { name: 'aula', dvos: 'linux' }));
+    const ended = await runCommand(['run', 'aula', script], { DRVS_URL: peer.url });
+    expect(ended.stderr).toContain('count.py has Windows line ends (CRLF)');
+    expect(peer.asked.filter(({ method }) => method !== 'GET')).toEqual([]);
+  });
+
   test('^C is sent to the program, which decides how it ends', async () => {
     let finish: () => void = () => undefined;
     const killed: string[] = [];

@@ -1,10 +1,9 @@
-import { randomUUID } from 'node:crypto';
 import { createWriteStream, renameSync, rmSync, statSync } from 'node:fs';
-import { posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { sinkOf } from '../attach/output-sink.js';
-import { explainingBreak } from './download.js';
-import { nameOf, type Transfer } from './transfer.js';
+import { draftBeside, explainingBreak } from './download.js';
+import { drvmPaths, localPaths } from './path-rules.js';
+import type { Transfer } from './transfer.js';
 
 /** Saves a directory of the DRVM as a ZIP archive, which appears only when it is whole. */
 export async function copyArchive(transfer: Transfer, path: string, target: string): Promise<void> {
@@ -18,9 +17,10 @@ export async function copyArchive(transfer: Transfer, path: string, target: stri
     return;
   }
   const existing = statSync(target, { throwIfNoEntry: false });
-  const local = existing?.isDirectory() ? `${target}/${nameOf(path) ?? 'files'}.zip` : target;
+  const name = localPaths.usableName(`${drvmPaths.nameOf(path) ?? 'files'}.zip`);
+  const local = existing?.isDirectory() ? transfer.names.claim(target, name) : target;
   const isDevice = existing?.isCharacterDevice() || existing?.isFIFO() || /^\/dev\/(std|fd\/)/.test(target);
-  const draft = `${posix.dirname(local)}/.${randomUUID()}.part`;
+  const draft = draftBeside(local);
   const file = isDevice ? createWriteStream(local, { flags: 'a' }) : createWriteStream(draft);
   try {
     await pipeline(response, file);

@@ -17,7 +17,9 @@ import { Readable } from 'node:stream';
 import { encodeFrame, TREE_BATCH_BYTES, TreeBatchBuilder, type TreeEntry } from '@drvs/contracts';
 import { statInside } from '../api/upload.js';
 import { bodyOf, Failure } from '../failure.js';
-import { copiedMode, nameOf, type Transfer } from './transfer.js';
+import { localPaths } from './path-rules.js';
+import type { Transfer } from './transfer.js';
+import { uploadMode } from './upload-mode.js';
 
 const OWNER_BITS = 0o700;
 
@@ -28,9 +30,10 @@ export async function copyIn(transfer: Transfer, source: string, target: string)
   const existing = await statInside(api, drvm, target);
   if (existing?.kind === 'device')
     throw new Failure('NotAFile', `${target} is a device and cannot be replaced`);
-  const isInto = existing?.kind === 'directory' || (target.endsWith('/') && nameOf(source) !== null);
+  const isInto =
+    existing?.kind === 'directory' || (target.endsWith('/') && localPaths.nameOf(source) !== null);
   const root = isInto ? target : posix.dirname(target);
-  const name = isInto ? nameOf(source) : posix.basename(target);
+  const name = isInto ? localPaths.nameOf(source) : posix.basename(target);
   if (existing === null && stats.isDirectory())
     await api.post('/drvms/{drvm}/files/directories', { drvm, body: { path: root, parents: true }, signal });
   const upload = new TreeUpload(transfer, root);
@@ -61,10 +64,12 @@ class TreeUpload {
   async add(local: string, path: string, stats: Stats): Promise<void> {
     if (this.#isDenied(path)) return;
     const kind = stats.isDirectory() ? 'directory' : stats.isSymbolicLink() ? 'symlink' : 'file';
+    const mode = this.#reading(local, () => uploadMode(local, stats));
+    if (mode === null) return;
     const entry = {
       path,
       kind,
-      mode: copiedMode(stats.mode, kind),
+      mode,
       modifiedMs: Math.max(0, stats.mtimeMs),
       size: 0,
     } as const;
@@ -75,7 +80,7 @@ class TreeUpload {
       // Again, because filling the directory has changed its time, and needed write access.
       await this.#push({ ...entry, ...(isCreated && { isCreated }) });
     } else if (kind === 'symlink') {
-      const target = this.#reading(local, () => textOf(readlinkSync(local, 'buffer')));
+      const target = this.#reading(local, () => localPaths.linkToDrvm(textOf(readlinkSync(local, 'buffer'))));
       if (target === null) return;
       await this.#push({ ...entry, target });
       this.transfer.counts.links++;
@@ -91,9 +96,8 @@ class TreeUpload {
 
   async addContents(directory: string, prefix: string): Promise<void> {
     for (const name of this.#reading(directory, () => readdirSync(directory, 'buffer')) ?? []) {
-      // Not path.join: it would resolve `link/..` differently from the system.
-      const local = `${directory}/${name}`;
-      const stats = this.#reading(local, () => lstatSync(`${directory}/${textOf(name)}`));
+      const local = localPaths.join(directory, name.toString());
+      const stats = this.#reading(local, () => lstatSync(localPaths.join(directory, textOf(name))));
       if (stats === null) continue;
       if (stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())
         await this.add(local, prefix + name, stats);

@@ -1,5 +1,4 @@
 /** From a DRVM to this machine. Nothing is written through a link below the target, whatever the DRVM sends. */
-import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   createWriteStream,
@@ -26,8 +25,9 @@ import {
 import { isNodeAway } from '../api/client.js';
 import { sinkOf } from '../attach/output-sink.js';
 import { Failure, usage } from '../failure.js';
-import { explainingBreak } from './download.js';
-import { copiedMode, nameOf, type Transfer } from './transfer.js';
+import { draftBeside, explainingBreak } from './download.js';
+import { drvmPaths, localPaths } from './path-rules.js';
+import { copiedMode, type Transfer } from './transfer.js';
 
 type Attributes = Omit<TreeEntry, 'path' | 'inline'>;
 
@@ -48,8 +48,8 @@ export async function copyOut(
   }
   const attributes = { ...source, kind, modifiedMs: Date.parse(source.modifiedAt) };
   const existing = statSync(target, { throwIfNoEntry: false });
-  const name = existing?.isDirectory() ? nameOf(typed) : null;
-  const local = name === null ? target : `${target}/${name}`;
+  const name = existing?.isDirectory() ? drvmPaths.nameOf(typed) : null;
+  const local = name === null ? target : transfer.names.claim(target, name);
   if (kind === 'directory') {
     transfer.assertRecursive(path);
     const isMerged = existing?.isDirectory() === true && name === null;
@@ -62,7 +62,7 @@ export async function copyOut(
     await pipeline(download(transfer, path, source.size), device);
     transfer.copied(device.bytesWritten);
   } else {
-    const directory = local.endsWith('/') ? local : posix.dirname(local);
+    const directory = localPaths.directoryOf(local);
     if (!statSync(directory, { throwIfNoEntry: false }))
       throw new Failure('NotFound', `there is no directory ${directory} here`);
     await replace(transfer, path, local, attributes, null);
@@ -71,18 +71,20 @@ export async function copyOut(
 
 async function copyTree(transfer: Transfer, source: string, target: string): Promise<void> {
   /** Those known to be real directories here. */
-  const directories = new Map<string, TreeEntry>();
+  const directories = new Map<string, { local: string; entry: TreeEntry }>();
   for await (const [entry, content] of entriesBelow(transfer, source)) {
     const inside = posix.join(source, entry.path);
-    const local = `${target}/${entry.path}`;
     const parent = posix.dirname(entry.path);
+    const directory = parent === '.' ? target : directories.get(parent)?.local;
     try {
-      if (parent !== '.' && !directories.has(parent)) transfer.failed(inside, 'its directory was not copied');
+      if (directory === undefined) transfer.failed(inside, 'its directory was not copied');
       else if (entry.kind === 'special') transfer.skipSpecial(inside);
-      else if (entry.kind !== 'directory') await replace(transfer, inside, local, entry, content);
       else {
-        ensureDirectory(local);
-        directories.set(entry.path, entry);
+        const local = transfer.names.claim(directory, posix.basename(entry.path));
+        if (entry.kind === 'directory') {
+          ensureDirectory(local);
+          directories.set(entry.path, { local, entry });
+        } else await replace(transfer, inside, local, entry, content);
       }
     } catch (error) {
       if (endsCopy(error)) throw error;
@@ -91,7 +93,7 @@ async function copyTree(transfer: Transfer, source: string, target: string): Pro
     }
   }
   // Last and deepest first: filling a directory changes its time, and its mode may forbid that.
-  for (const entry of [...directories.values()].reverse()) setAttributes(`${target}/${entry.path}`, entry);
+  for (const { local, entry } of [...directories.values()].reverse()) setAttributes(local, entry);
 }
 
 /** The next entry would fail in the same way. */
@@ -137,10 +139,10 @@ async function replace(
   entry: Attributes,
   content: Uint8Array | null,
 ): Promise<void> {
-  const draft = `${posix.dirname(local)}/.${randomUUID()}.part`;
+  const draft = draftBeside(local);
   let bytes = content?.length ?? 0;
   try {
-    if (entry.kind === 'symlink') symlinkSync(entry.target ?? '', draft);
+    if (entry.kind === 'symlink') makeLink(entry.target ?? '', draft);
     else if (content !== null) writeFileSync(draft, content, { flag: 'wx', mode: 0o600 });
     else {
       writeFileSync(draft, '', { flag: 'wx', mode: 0o600 });
@@ -158,6 +160,18 @@ async function replace(
   else transfer.copied(bytes);
 }
 
+function makeLink(target: string, path: string): void {
+  try {
+    symlinkSync(localPaths.linkFromDrvm(target), path);
+  } catch (cause) {
+    if (!localPaths.isWindows || (cause as NodeJS.ErrnoException).code !== 'EPERM') throw cause;
+    throw new Failure('NotAllowed', 'Windows does not let this account create symbolic links', {
+      hint: 'Turn on Developer Mode, or copy the file that the link points to.',
+      cause,
+    });
+  }
+}
+
 function ensureDirectory(path: string): void {
   const existing = lstatSync(path, { throwIfNoEntry: false });
   if (existing === undefined) mkdirSync(path, 0o700);
@@ -165,11 +179,13 @@ function ensureDirectory(path: string): void {
     throw new DrvsError('AlreadyExists', `${path} exists here and is not a directory`, {
       hint: 'Remove it, or copy to another place.',
     });
-  } else if ((existing.mode & 0o700) !== 0o700) chmodSync(path, existing.mode | 0o700);
+  } else if (!localPaths.isWindows && (existing.mode & 0o700) !== 0o700)
+    chmodSync(path, existing.mode | 0o700);
 }
 
 function setAttributes(path: string, { kind, mode, modifiedMs }: Attributes): void {
-  if (kind !== 'symlink') chmodSync(path, copiedMode(mode, kind));
+  // On Windows a mode only sets the read-only attribute, which would keep the next download from replacing the file.
+  if (kind !== 'symlink' && !localPaths.isWindows) chmodSync(path, copiedMode(mode, kind));
   // A double cannot hold most fractions of a second; aiming at the middle of the microsecond keeps that exact.
   const seconds = modifiedMs / 1000;
   lutimesSync(path, new Date(), Number.isInteger(seconds) ? seconds : seconds + 5e-7);

@@ -1,8 +1,14 @@
+import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { Failure } from '../failure.js';
+import { localPaths } from './path-rules.js';
 
 /** The API reads all the rest before it responds to a check. */
 const CHECK_WITHIN_MS = 30 * 60_000;
+
+/** Where a download is written until it is whole. */
+export const draftBeside = (path: string): string =>
+  localPaths.join(localPaths.directoryOf(path), `.${randomUUID()}.part`);
 
 /**
  * The body of a download. HTTP cannot say why a response broke off, so `check` then asks the API to read the rest, and

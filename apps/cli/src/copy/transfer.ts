@@ -1,15 +1,16 @@
-import { posix } from 'node:path';
 import type { ModeRule } from '@drvs/contracts';
 import type { ApiClient } from '../api/client.js';
 import { Failure, usage } from '../failure.js';
 import type { Progress } from '../output/progress.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { DownloadNames } from './download-names.js';
 
 /** What both directions of one `drvs cp` share. */
 export class Transfer {
   readonly counts = { files: 0, bytes: 0, links: 0 };
   readonly progress: Progress;
+  readonly names = new DownloadNames();
   #failures = 0;
 
   constructor(
@@ -70,12 +71,6 @@ export class Transfer {
 }
 
 const printable = (text: string): string => text.replace(/\p{Cc}/gu, '?');
-
-/** The name that a source gets inside an existing directory. Null for `/`, `.` and `..`: their contents are copied. */
-export function nameOf(source: string): string | null {
-  const name = posix.basename(source);
-  return name === '' || name === '.' || name === '..' ? null : name;
-}
 
 /** Owners are not copied, so a file must not keep its set-user-ID and set-group-ID bits. */
 export const copiedMode = (mode: number, kind: string): number =>
