@@ -6,6 +6,7 @@ import { type KeyboardEvent, type ReactNode, useEffect, useRef, useState } from 
 import { socketUrl } from '@/graphql/addresses';
 import type { ApiError } from '@/parts/errors';
 import { Refusal } from '@/parts/refusal';
+import { ReleaseKeys } from './release-keys';
 
 /** The first comes at once, because a move only ends the connection. */
 const RETRY_DELAYS_MS = [100, 500, 1_000, 3_000];
@@ -74,9 +75,10 @@ export function ScreenView({
   const keyboardButton = useRef<HTMLButtonElement>(null);
   const [{ rfb, error }, setStatus] = useState<Status>({});
   useEffect(() => showScreen(target.current!, { drvm, guest }, setStatus), [drvm, guest]);
+  const [releaseKeys] = useState(() => new ReleaseKeys());
   // The guest takes every key, Tab too. It must still see this one's release.
-  const leaveOnRightControl = ({ code }: KeyboardEvent): void => {
-    if (code === 'ControlRight') setTimeout(() => keyboardButton.current?.focus());
+  const leaveOnReleaseKeys = ({ code }: KeyboardEvent): void => {
+    if (releaseKeys.up(code)) setTimeout(() => keyboardButton.current?.focus());
   };
   return (
     <Stack gap="xs">
@@ -103,7 +105,9 @@ export function ScreenView({
       <section
         ref={target}
         aria-label={t('title', { name: guest })}
-        onKeyUpCapture={leaveOnRightControl}
+        onKeyDownCapture={({ code }) => releaseKeys.down(code)}
+        onKeyUpCapture={leaveOnReleaseKeys}
+        onBlur={() => releaseKeys.reset()}
         style={{ height: 'max(400px, 100vh - 330px)', background: 'black' }}
       />
     </Stack>
