@@ -1,7 +1,7 @@
 import { type AddressRoute, type CampusAddress, DrvsError, type Flow, msg } from '@drvs/contracts';
 import { execute, program } from '../programs.js';
 import { CAMPUS, sliceAddress, TUNNEL } from './addresses.js';
-import { formatFlows, parseFlows } from './flows.js';
+import { formatFlows, LOAD_FLOWS, parseFlows } from './flows.js';
 import type { Namespace } from './namespace.js';
 import { interfaceOn, isAnswered } from './segment.js';
 
@@ -92,9 +92,8 @@ export class CampusLink {
     this.held = address;
   }
 
-  /** Node gives a child a socket as its input, which conntrack cannot open by name. */
   async #load(flows: readonly Flow[], address: string): Promise<void> {
-    const command = ['sh', '-c', 'cat | "$0" --load-file -', await program('conntrack')];
+    const command = ['sh', '-c', LOAD_FLOWS, await program('conntrack')];
     await execute('nsenter', [`--net=${this.namespace.path}`, ...command], {
       input: formatFlows(flows, address),
     });

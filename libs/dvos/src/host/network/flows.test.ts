@@ -1,5 +1,11 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { formatFlows, parseFlows } from './flows.js';
+import { describeAsRoot } from '../../../../../test/support/requirements.js';
+import { program } from '../programs.js';
+import { formatFlows, LOAD_FLOWS, parseFlows } from './flows.js';
 
 const ADDRESS = '10.0.0.201';
 const LISTING = `tcp      6 431999 ESTABLISHED src=198.18.1.2 dst=10.0.0.2 sport=40000 dport=7000 src=10.0.0.2 dst=${ADDRESS} sport=7000 dport=1025 [ASSURED] mark=0 use=1
@@ -25,4 +31,38 @@ test("a task's connection to its own DRVM keeps both translations", () => {
 
 test('the connections of a former address are not', () => {
   expect(parseFlows(LISTING, '10.0.0.20')).toEqual([]);
+});
+
+describeAsRoot('in a new network namespace', () => {
+  test.each([
+    ['the installed conntrack', ''],
+    ['a conntrack without --load-file', '[ "$1" != --load-file ] || exit 2'],
+  ])(
+    '%s loads the connections',
+    async (_title, refusal) => {
+      const folder = mkdtempSync(join(tmpdir(), 'drvs-flows-'));
+      try {
+        const conntrack = join(folder, 'conntrack');
+        writeFileSync(conntrack, `#!/bin/sh\n${refusal}\nexec "${await program('conntrack')}" "$@"\n`, {
+          mode: 0o755,
+        });
+        const flows = parseFlows(LISTING, ADDRESS);
+        const listing = execFileSync(
+          'unshare',
+          ['--net', 'sh', '-ec', `${LOAD_FLOWS}\n"$0" --dump`, conntrack],
+          {
+            input: formatFlows(flows, ADDRESS),
+            encoding: 'utf8',
+            stdio: 'pipe',
+          },
+        );
+        expect(parseFlows(listing, ADDRESS)).toEqual(
+          flows.map((flow) => ({ ...flow, seconds: expect.any(Number) })),
+        );
+      } finally {
+        rmSync(folder, { recursive: true });
+      }
+    },
+    60_000,
+  );
 });

@@ -24,7 +24,19 @@ export function parseFlows(listing: string, address: string): Flow[] {
   return flows.sort((a, b) => b.seconds - a.seconds).slice(0, MAX_FLOWS);
 }
 
-/** The input of `conntrack --load-file`. */
+/** A process takes 1 to 4 ms, and nobody holds the address meanwhile. The flows that would live longest come first. */
+const MAX_SINGLE_LOADS = 2_000;
+
+/**
+ * A shell script that loads `formatFlows` from its input with the conntrack in $0. `--load-file` came with 1.4.7; older ones, as
+ * in Ubuntu 22.04, take a process for each flow. `cat` is there because Node gives a child a socket, which cannot be opened by name.
+ */
+export const LOAD_FLOWS = `
+if "$0" --load-file /dev/null >/dev/null 2>&1; then cat | "$0" --load-file -
+else sed -n 1,${MAX_SINGLE_LOADS}p | xargs -L 1 -P 4 "$0"
+fi`;
+
+/** One line of conntrack's arguments for each flow. */
 export function formatFlows(flows: readonly Flow[], address: string): string {
   const lines = flows.map(({ state, seconds, isInbound, task, peer, port, hairpinPort }) => {
     const hairpin = hairpinPort === undefined ? '' : ` -n ${address}:${hairpinPort}`;
