@@ -16,8 +16,8 @@ import { makeFolder } from '../../supervisor/host/slice-folder.js';
 import { MountPoints } from './mounts.js';
 import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
+import { writeReadable } from './public-files.js';
 import type { SliceResources } from './slice-resources.js';
-import { writeReadable } from './task-root.js';
 
 /** Ranges of host uids below those of the DRVMs and of host-users.ts. */
 const UID_RANGES = 1_024;

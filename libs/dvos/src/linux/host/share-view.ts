@@ -6,7 +6,8 @@ import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { slotsOf } from '../../supervisor/init/settings.js';
 import type { Bind } from './oci-spec.js';
-import { CPU_TOPOLOGY, writeReadable } from './task-root.js';
+import { writeReadable } from './public-files.js';
+import { CPU_TOPOLOGY } from './task-root.js';
 
 export const SHARE_FILES = ['/proc/meminfo', '/proc/cpuinfo', `${CPU_TOPOLOGY}/online`];
 const UNCOUNTED = [

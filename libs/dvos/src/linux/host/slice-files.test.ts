@@ -7,7 +7,6 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  readlinkSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -24,7 +23,7 @@ import { takeOverFolder } from '../../supervisor/host/slice-folder.js';
 import { missingSupport } from '../../supervisor/host/support.js';
 import { removeRuncState } from './runc.js';
 import { TaskLimits } from './task-limits.js';
-import { copyPublic, generateRoot } from './task-root.js';
+import { generateRoot } from './task-root.js';
 
 let folder: string;
 const at = (path: string) => join(folder, path);
@@ -51,18 +50,6 @@ test('a path belongs to the last mount at its longest prefix', () => {
   expect(['/my pool/home', '/my pool', '/my pools'].map((path) => mountOf(mounts, path)?.id)).toEqual([
     3, 3, 1,
   ]);
-});
-
-test('only what every user may read is copied from /etc, and no link is followed', () => {
-  put('etc/open.conf', 'a');
-  put('etc/closed.conf', 'b', 0o640);
-  put('etc/jmxremote.password', 'c');
-  put('etc/private/open.conf', 'd');
-  chmodSync(at('etc/private'), 0o750);
-  symlinkSync(at('etc/closed.conf'), at('etc/link'));
-  copyPublic(at('etc'), at('copy'));
-  expect(readdirSync(at('copy')).sort()).toEqual(['link', 'open.conf']);
-  expect(readlinkSync(at('copy/link'))).toBe(at('etc/closed.conf'));
 });
 
 test("an image keeps its own accounts, but its links do not lead to the host's", async () => {

@@ -11,8 +11,9 @@ import { type Gpu, type GpuFindings } from '../../host/gpu.js';
 import { listNames } from '../../host/sysfs.js';
 import { gpuKeysOf } from '../../supervisor/gpu-keys.js';
 import type { Bind } from './oci-spec.js';
+import { makePublicFolder, writeReadable } from './public-files.js';
 import { createNode } from './slice-devices.js';
-import { hostImageFolders, makePublicFolder, writeReadable } from './task-root.js';
+import { hostImageFolders } from './task-root.js';
 
 const MAX_LINKS = 40;
 /** Links to the driver's libraries alone. Their own folder usually has the system's libraries too, which would outrank a program's. */

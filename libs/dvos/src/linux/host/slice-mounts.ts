@@ -10,10 +10,11 @@ import { applicationsFolderOf } from '../../supervisor/host/application-store.js
 import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import { MountPoints } from './mounts.js';
 import type { Bind } from './oci-spec.js';
+import { makePublicFolder } from './public-files.js';
 import { SHARE_FILES } from './share-view.js';
 import { type SiteAccount } from './site-accounts.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
-import { CPU_TOPOLOGY, hostImageFolders, linkHome, makePublicFolder, TEX_FOLDER } from './task-root.js';
+import { CPU_TOPOLOGY, hostImageFolders, linkHome, TEX_FOLDER } from './task-root.js';
 
 export interface MountSources {
   poolFolder: string;

@@ -23,6 +23,7 @@ import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
 import { OomScores } from './oom-scores.js';
 import { PersonGroups, parentGroupsOf } from './person-groups.js';
+import { writeReadable } from './public-files.js';
 import { removeRuncState } from './runc.js';
 import { ScratchDisks } from './scratch-disks.js';
 import { ShareView } from './share-view.js';
@@ -33,7 +34,7 @@ import { Task } from './task.js';
 import { freeze, thaw } from './task-freezer.js';
 import { TaskLimits } from './task-limits.js';
 import { nameTasks } from './task-names.js';
-import { siteGroupsOf, writeReadable } from './task-root.js';
+import { siteGroupsOf } from './task-root.js';
 
 const MIB = 1_048_576;
 /** Not `tasks`, which is a file in each group of cgroup v1. */

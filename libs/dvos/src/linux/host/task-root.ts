@@ -1,58 +1,23 @@
 /** The generated part of a task's root: mount points and /etc. With the host's /usr it is the whole `host` image. */
 
-import {
-  chmodSync,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, lstatSync, readFileSync, realpathSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { TASK_UID } from '@drvs/contracts';
 import { hostMounts } from '../../host/mount-table.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
 import { PROGRAM_FOLDERS } from '../../supervisor/host/support.js';
 import { ACTIVATION_SCRIPT } from '../../supervisor/init/settings.js';
+import { copyHostEtc, MAX_FILE_BYTES, MODULE_PROFILES } from './host-etc.js';
 import { IDENTITY_FOLDER, IDENTITY_LIBRARY, PRELOAD_LIST } from './identity-library.js';
+import { makePublicFolder, writeReadable } from './public-files.js';
 
 /** All that tasks see of /sys. MPI and numerical libraries read it. */
 export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
 const FOLDERS = ['.drvs/bin', '.drvs/link', 'dev', 'etc/drvs', 'home', 'proc', 'tmp', 'var', CPU_TOPOLOGY];
 
-/** What programs in /usr need of /etc. Not listed: whatever may hold a credential, such as pip.conf, npmrc and gitconfig. */
-const HOST_ETC = [
-  'alternatives ld\\.so\\.(cache|conf|conf\\.d) (os|debian|redhat)[-_](release|version)',
-  'localtime timezone locale\\.alias mime\\.types magic protocols services papersize',
-  'inputrc terminfo vim vimrc nanorc emacs groff manpath\\.config fonts texmf',
-  'R openmpi.* python[\\d.]* matplotlibrc perl java(-\\d+-openjdk)? octave.* ghostscript ImageMagick-\\d+',
-  'lmod environment-modules modulefiles',
-].flatMap((group) => group.split(' ').map((name) => new RegExp(`^${name}$`)));
-const HOST_CERTIFICATES = [
-  'ssl/certs',
-  'ssl/cert.pem',
-  'ssl/openssl.cnf',
-  'pki/tls/certs',
-  'pki/ca-trust/extracted',
-  'crypto-policies',
-];
-/** They define `module` and its search path, in Debian's packages, EPEL's and Lmod's own instructions. */
-const MODULE_PROFILES = ['00-modulepath.sh', 'lmod.sh', 'modules.sh', 'z00_lmod.sh'].map(
-  (name) => `profile.d/${name}`,
-);
 const MODULE_SETUP = '/etc/drvs-modules.sh';
 /** TeX's formats and font maps, which its packages generate. */
 export const TEX_FOLDER = '/var/lib/texmf';
-/** Readable by all in some packages, and meant for secrets. */
-const NEVER_COPIED = /password|\.key$|^Renviron\.site$/;
-const MAX_FILE_BYTES = 8 * 1_048_576;
 
 const ACCOUNTS = {
   passwd: [
@@ -159,38 +124,7 @@ async function addHostFiles(root: string): Promise<void> {
     if (lstatSync(path).isSymbolicLink()) symlinkSync(realpathSync(path), join(root, path));
     else makePublicFolder(join(root, path));
   }
-  const names = readdirSync('/etc').filter((name) => HOST_ETC.some((pattern) => pattern.test(name)));
-  for (const name of [...names, ...HOST_CERTIFICATES, ...MODULE_PROFILES]) {
-    copyPublic(join('/etc', name), join(root, 'etc', name));
-    await yieldToEvents();
-  }
-}
-
-/** Copies what every user of the host may read. Links are copied, not followed. */
-export function copyPublic(source: string, target: string): void {
-  const stat = lstatSync(source, { throwIfNoEntry: false });
-  if (stat === undefined || (stat.mode & 0o004) === 0) return;
-  makePublicFolder(dirname(target));
-  if (stat.isSymbolicLink()) symlinkSync(readlinkSync(source), target);
-  else if (stat.isFile() && stat.size <= MAX_FILE_BYTES) writeReadable(target, readFileSync(source));
-  else if (stat.isDirectory() && (stat.mode & 0o001) !== 0) {
-    makePublicFolder(target);
-    for (const name of readdirSync(source)) {
-      if (!NEVER_COPIED.test(name)) copyPublic(join(source, name), join(target, name));
-    }
-  }
-}
-
-export function makePublicFolder(path: string): void {
-  if (existsSync(path)) return;
-  makePublicFolder(dirname(path));
-  mkdirSync(path);
-  chmodSync(path, 0o755);
-}
-
-export function writeReadable(path: string, content: string | Uint8Array): void {
-  writeFileSync(path, content);
-  chmodSync(path, 0o644);
+  await copyHostEtc(join(root, 'etc'));
 }
 
 /** The lines of a file in the image's /etc. A link in the image could lead to the host's, so none is followed. */

@@ -3,10 +3,11 @@
 import { lstatSync, symlinkSync } from 'node:fs';
 import { dirname, join, normalize, relative } from 'node:path';
 import { DrvsError, msg, siteFolderPath, type TaskContainer } from '@drvs/contracts';
+import { makePublicFolder, writeReadable } from '../public-files.js';
 import type { SiteAccount } from '../site-accounts.js';
 import type { SliceResources } from '../slice-resources.js';
 import type { Task } from '../task.js';
-import { generateRoot, isReservedPath, makePublicFolder, writeReadable } from '../task-root.js';
+import { generateRoot, isReservedPath } from '../task-root.js';
 
 /** The command reads the scripts in this folder in the order of their names (apptainer/command.ts). */
 const VARIABLES_FOLDER = '.singularity.d/env';
