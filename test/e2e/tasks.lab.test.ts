@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { testWith } from '../support/requirements.js';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { describeAsRoot, testWith } from '../support/requirements.js';
 import { ROOT, type Stack, startStack } from '../support/stack.js';
 import { asPattern, isAsWritten, parseTaskPage, type Section, withOutputs } from '../support/task-page.js';
 
@@ -105,28 +105,29 @@ test('the index names every page, and every page has all three ways', async () =
   }
 });
 
-describe.each(PAGES)('%s does what it says', (page) => {
-  const path = join(FOLDER, page);
+for (const page of PAGES)
+  describeAsRoot(`${page} does what it says`, () => {
+    const path = join(FOLDER, page);
 
-  // With UPDATE_TASKS=1 what is printed is written into the page; it is to be read before it is kept.
-  testWith('curl', 'jq')(
-    'by each way',
-    async () => {
-      const markdown = await readFile(path, 'utf8');
-      const written = new Map<number, string>();
-      const faults: string[] = [];
-      for (const section of parseTaskPage(markdown)) {
-        const printed = await runSection(section, page);
-        for (const { line, output } of section.blocks) {
-          const text = printed.get(line) ?? '';
-          if (output === null || isAsWritten(output.text, text)) continue;
-          faults.push(`${page}:${line} prints\n${text}\nand not\n${output.text}`);
-          written.set(line, asPattern(text));
+    // With UPDATE_TASKS=1 what is printed is written into the page; it is to be read before it is kept.
+    testWith('curl', 'jq')(
+      'by each way',
+      async () => {
+        const markdown = await readFile(path, 'utf8');
+        const written = new Map<number, string>();
+        const faults: string[] = [];
+        for (const section of parseTaskPage(markdown)) {
+          const printed = await runSection(section, page);
+          for (const { line, output } of section.blocks) {
+            const text = printed.get(line) ?? '';
+            if (output === null || isAsWritten(output.text, text)) continue;
+            faults.push(`${page}:${line} prints\n${text}\nand not\n${output.text}`);
+            written.set(line, asPattern(text));
+          }
         }
-      }
-      if (process.env.UPDATE_TASKS) await writeFile(path, withOutputs(markdown, written));
-      else expect(faults.join('\n\n')).toBe('');
-    },
-    180_000,
-  );
-});
+        if (process.env.UPDATE_TASKS) await writeFile(path, withOutputs(markdown, written));
+        else expect(faults.join('\n\n')).toBe('');
+      },
+      180_000,
+    );
+  });
