@@ -13,8 +13,10 @@ standard output, an error is one on standard error) and \`--help\`. The exit cod
 Every \`list\` command has the alias \`ls\`.
 `;
 
-/** Many commands have these options. Their usage lines name them, and the introduction describes them. */
-const COMMON_OPTIONS = new Map([
+/** Many commands have these arguments and options. Their usage lines name them, and the introduction describes them. */
+const COMMON = new Map([
+  ['<course>', 'its name, or DEPARTMENT~NAME'],
+  ['<job>', 'such as 12, or 12_3 in an array'],
   ['--no-wait', "do not wait; print the operation's id"],
   ['-y, --yes', 'do not ask for confirmation'],
 ]);
@@ -34,9 +36,7 @@ export function commandReference(program: Command): string {
     return [...head, ...parts.map((part) => (isGroup ? `#${part}` : part))].join('\n\n');
   });
   const globals = optionsOf(program).map(({ flags, description }) => `- \`${flags}\` ${description}`);
-  const common = [...COMMON_OPTIONS].map(
-    ([flags, text]) => `- \`${flags}\`, where a usage line has it: ${text}`,
-  );
+  const common = [...COMMON].map(([flags, text]) => `- \`${flags}\`, where a usage line has it: ${text}`);
   return [INTRODUCTION, `${[...globals, ...common].join('\n')}\n`, `${groups.join('\n\n')}\n`].join('\n');
 }
 
@@ -66,7 +66,7 @@ function commandPart(path: string, command: Command, described: Described): stri
       [argument.description, choicesText(argument.argChoices)].filter(Boolean).join('; '),
     ]),
     ...own,
-  ].filter(([, text]) => text !== '');
+  ].filter(([name = '', text]) => text !== '' && COMMON.get(name) !== text);
   if (rows.length > 0) parts.push(table(rows.map(([name, text]) => [`\`${name}\``, text])));
   if (shared.length > 0) {
     const names = shared.map(({ long }) => `\`${long}\``).join(', ');
@@ -87,7 +87,7 @@ function sharedOptions(options: readonly Option[], described: Described): [strin
   return best;
 }
 
-const isCommon = ({ flags, description }: Option): boolean => COMMON_OPTIONS.get(flags) === description;
+const isCommon = ({ flags, description }: Option): boolean => COMMON.get(flags) === description;
 
 const optionText = (option: Option): string =>
   [
