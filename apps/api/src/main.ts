@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import { setFlagsFromString } from 'node:v8';
 import { DrvsError } from '@drvs/contracts';
+import { trustSystemAuthorities } from '@drvs/drvmm-core/host';
 import { createApp } from './app.js';
 import { recoverAdministrator } from './identity/users/recover-administrator.js';
 import { type Config, readConfig } from './platform/config/config.js';
@@ -19,6 +20,7 @@ async function main(): Promise<void> {
     process.stdout.write('the settings are valid\n');
     return;
   }
+  trustSystemAuthorities();
   if (process.argv[2] === 'rekey') {
     await migrate(config.databaseUrl);
     process.stdout.write(`${JSON.stringify(await rekey(config))}\n`);

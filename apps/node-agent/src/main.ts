@@ -1,5 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
-import { programsFolder } from '@drvs/drvmm-core/host';
+import { programsFolder, trustSystemAuthorities } from '@drvs/drvmm-core/host';
 import { initPool } from '@drvs/drvmm-core/storage';
 import { DVOS_DRIVERS } from '@drvs/dvos';
 import { tuneGcForTransfers } from '@drvs/dvos/host';
@@ -30,6 +30,7 @@ async function main(): Promise<void> {
     console.log(`${folder} is the storage pool ${initPool(folder)}`);
     return;
   }
+  trustSystemAuthorities();
   if (command === 'fetch-programs') {
     for (const [kind, driver] of Object.entries(DVOS_DRIVERS))
       await driver.fetchPrograms?.(args.includes(kind));

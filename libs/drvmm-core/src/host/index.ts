@@ -1,4 +1,4 @@
-/** What the CLI and the agent both need of their host: locks between processes, and programs that it lacks. */
+/** What the CLI, the agent and the API need of their host: locks between processes, programs that it lacks, and its trust store. */
 export { takeLock } from './lock.js';
 export {
   commandOf,
@@ -14,3 +14,4 @@ export {
   reasonOf,
   searched,
 } from './packages.js';
+export { trustSystemAuthorities } from './system-authorities.js';
