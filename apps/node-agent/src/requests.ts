@@ -100,7 +100,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   }));
   serve('node.checkFolders', async ({ folders }) => {
     await Promise.all(folders.map((path) => requireSiteFolder(path, parts.privateFolders)));
-    return { hosts: hostsOfWritableFolders(folders) };
+    return { hosts: await hostsOfWritableFolders(folders) };
   });
   serve('node.checkOutbound', () => requireUplink().then(() => ({})));
   serve('node.checkAddress', ({ probes, ...segment }) => checkAddress(segment, probes));

@@ -25,7 +25,7 @@
 /* Inside a task, the shared account and the group of all accounts (TASK_UID in libs/contracts). */
 enum { TASK_ID = 1000 };
 /* More than MAX_GROUPS in site-accounts.ts. */
-enum { MAX_GIDS = 256 };
+enum { MAX_GIDS = 520 };
 /* `.nfs`, 16 digits for the file and 8 for a counter (fs/nfs/unlink.c). */
 enum { SILLY_PREFIX_LENGTH = 20, SILLY_NAME_LENGTH = 28 };
 

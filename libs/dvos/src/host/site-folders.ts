@@ -3,8 +3,8 @@
 import { hostname } from 'node:os';
 import { DrvsError, isWritableFolder, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { hostMounts, isLocalFileSystem, mountOf } from './mount-table.js';
-import { type CommandResult, runOnPool } from './pool/pool-command.js';
+import { hostMounts, isLocalFileSystem, type Mount, mountOf } from './mount-table.js';
+import { type CommandResult, runOnPool, unlessHung } from './pool/pool-command.js';
 
 /** An automounter may have to mount it first. */
 const TIMEOUT_MS = 20_000;
@@ -16,6 +16,7 @@ const CHECK_AND_BIND = `folder=$1 target=$2 mode=$3; shift 3
 refuse() { echo "$1" >&2; exit 1; }
 cd -P "$folder" 2>/dev/null || refuse 'there is no such folder'
 [ "$(pwd -P)" = "$folder" ] || refuse "it is a symbolic link to $(pwd -P)"
+[ "$(stat -f -c %T .)" != autofs ] || refuse "it is an automounter's folder, so grant the folders in it one by one"
 [ -n "$target" ] && [ . -ef "$target" ] && exit
 for private; do
   private=$(realpath -m "$private")
@@ -51,9 +52,21 @@ export async function requireSiteFolder(
   );
 }
 
+/**
+ * The mount that holds a path of the site. A bind mount does not keep an automounter from unmounting its source, and the
+ * mount table then shows only `autofs`. So this has it mounted again, which needs no right to enter the folder.
+ */
+export async function siteMountOf(path: string): Promise<Mount | undefined> {
+  const mount = mountOf(hostMounts(), path);
+  if (mount?.type !== 'autofs') return mount;
+  await unlessHung(path, runOnPool('stat -f -- "$1"', path), TIMEOUT_MS);
+  return mountOf(hostMounts(), path);
+}
+
 /** By path of each writable folder, this host's name if its own disk holds it. A task that left the host would lose what it wrote. */
-export function hostsOfWritableFolders(folders: readonly string[]): Record<string, string> {
-  const hostOf = (path: string): string =>
-    isLocalFileSystem(mountOf(hostMounts(), path)?.type ?? '') ? hostname() : '';
-  return Object.fromEntries(writablePathsOf(folders).map((path) => [path, hostOf(path)]));
+export async function hostsOfWritableFolders(folders: readonly string[]): Promise<Record<string, string>> {
+  const hosts: Record<string, string> = {};
+  for (const path of writablePathsOf(folders))
+    hosts[path] = isLocalFileSystem((await siteMountOf(path))?.type ?? '') ? hostname() : '';
+  return hosts;
 }

@@ -8,7 +8,7 @@ import { within } from '@drvs/drvmm-core/async';
 /** A pool that takes longer for one small operation counts as hung. */
 export const POOL_TIMEOUT_MS = 10_000;
 const TICK_MS = 1_000;
-const MAX_OUTPUT_CHARACTERS = 16_384;
+const MAX_OUTPUT_CHARACTERS = 65_536;
 export const SHELL_OPTIONS = {
   cwd: '/',
   env: { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' },

@@ -78,8 +78,13 @@ export class PersonalHomes {
   }
 
   async #siteAccountWith(uid: number): Promise<SiteAccount> {
-    const name =
+    const known =
       this.#siteNames.get(uid) ?? (await execute('id', ['-nu', '--', String(uid)]).catch(() => '')).trim();
+    const granted = this.slice.spec.linux!.siteAccounts ?? [];
+    // sssd may show a name in lower case.
+    const name = granted.includes(known)
+      ? known
+      : (granted.find((each) => each.toLowerCase() === known) ?? known);
     const site = await this.slice.accounts.require({ name: name || String(uid), uid });
     this.#siteNames.set(uid, name);
     return site;

@@ -16,6 +16,35 @@ test('an account keeps the groups of people, and loses those of the system', () 
   });
 });
 
+test('a low gid of the directory is kept, unless the node has a group with it', () => {
+  const lines = [
+    'Ana:x:1500:513::/a:/bin/sh',
+    '513:x:513',
+    '998:x:998',
+    'domain users:x:513',
+    'docker:x:998',
+  ];
+  expect(parseAccount('Ana', lines, [998]).groups).toEqual([{ name: 'domain users', gid: 513 }]);
+  expect(() => parseAccount('Ana', lines, [513])).toThrow('system account');
+});
+
+test('the map of 512 groups fits a page, and leaves out the system’s ids and the DRVM’s', () => {
+  const first = 2 ** 28;
+  const gids = [2_000, 70_000, 1_234_400_000].flatMap((from) =>
+    Array.from({ length: 170 }, (_, nth) => from + 7 * nth),
+  );
+  const own = new Map([...[100, 513, ...gids].map((gid) => [gid, gid] as const), [1_000, first + 1_000]]);
+  const same = idMappings(first, own).filter(({ containerID, hostID }) => containerID === hostID);
+  expect(same.map(({ hostID, size }) => [hostID, hostID + size - 1])).toEqual([
+    [100, 100],
+    [513, 513],
+    [2_000, 3_183],
+    [70_000, 71_183],
+    [1_234_400_000, 1_234_401_183],
+  ]);
+  expect(idMappings(first, own)).toHaveLength(11);
+});
+
 test.each([
   ['ana:x:0:1500::/root:/bin/sh', 'system account'],
   ['ana:x:999:1500::/a:/bin/sh', 'system account'],

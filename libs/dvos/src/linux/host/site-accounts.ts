@@ -1,5 +1,6 @@
 /** The site's accounts, from this node's NSS. A supervisor names an account, and never chooses an id or a path. */
 
+import { readFileSync } from 'node:fs';
 import {
   AccountName,
   type ContainerSpec,
@@ -20,16 +21,19 @@ import { runOnPool } from '../../host/pool/pool-command.js';
 import { execute } from '../../host/programs.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 
-const MAX_GROUPS = 128;
+/** CRIU saves a thread's groups in what is left of one page. */
+const MAX_GROUPS = 512;
 const LOOKUP_TIMEOUT_MS = 20_000;
 const CACHED_MS = 60_000;
 /** A new mapping reaches the node with its next spec. */
 const SPEC_WAIT = { timeoutMs: 15_000, intervalMs: 100 };
 const UNKNOWN = 2;
 
-/** Prints the line of passwd, and then those of the groups. */
-const LOOK_UP = `getent passwd -- "$1" || exit
-for gid in $(id -G -- "$1"); do getent group "$gid" | cut -d: -f1-3 | grep . || echo "$gid:x:$gid"; done`;
+/** Prints the line of passwd, a line for each gid, and then the lines of the groups that have a name. */
+export const LOOK_UP = `getent passwd -- "$1" || exit
+gids=$(id -G -- "$1")
+for gid in $gids; do echo "$gid:x:$gid"; done
+[ -z "$gids" ] || getent group $gids | cut -d: -f1-3`;
 /** It runs as the person, since the server may squash root. */
 const FIND_HOME = `cd -P "$1" 2>/dev/null || { echo 'it cannot be entered' >&2; exit 1; }
 [ -O . ] || { echo 'it belongs to another account' >&2; exit 1; }
@@ -82,17 +86,29 @@ const refused = (name: string, why: Localizable): DrvsError =>
     hint: 'Ask a supra-administrator to check the account on the nodes, and its mapping in DRVS.',
   });
 
-/** @param lines as LOOK_UP prints them. @throws DrvsError for an account of the system */
+const localGids = (): number[] =>
+  readFileSync('/etc/group', 'utf8')
+    .split('\n')
+    .map((line) => Number(line.split(':')[2]));
+
+/**
+ * @param lines as LOOK_UP prints them
+ * @param systemGids those of this node's own groups
+ * @throws DrvsError for an account of the system
+ */
 export function parseAccount(
   name: string,
   [passwd = '', ...lines]: readonly string[],
+  systemGids: readonly number[] = localGids(),
 ): Omit<SiteAccount, 'realHome'> {
   const [found, , uid = '', gid = '', , home = '', shell = ''] = passwd.split(':');
-  // getent takes a number for a uid, and some directories ignore case.
-  if (found !== name) throw refused(name, msg`this node does not know it`);
+  // getent takes a number for a uid. sssd may show a name in lower case.
+  if (found !== name && found !== name.toLowerCase()) throw refused(name, msg`this node does not know it`);
   const isOrdinary = (id: number): boolean =>
     id >= FIRST_SITE_UID && id !== NOBODY_UID && id !== NOBODY_UID + 1 && id < 2 ** 32 - 2;
-  const isKept = (id: number): boolean => isOrdinary(id) || id === USERS_GID;
+  // A directory can have low gids too, such as Samba's 513.
+  const isKept = (id: number): boolean =>
+    isOrdinary(id) || id === USERS_GID || (id > USERS_GID && id < FIRST_SITE_UID && !systemGids.includes(id));
   if (!isOrdinary(Number(uid)) || !isKept(Number(gid)))
     throw refused(name, msg`it has the uid or the group of a system account`);
   if (/\/(nologin|false)$/.test(shell)) throw refused(name, msg`its shell forbids logins`);
@@ -141,10 +157,17 @@ export class SiteAccounts {
     const { code, output } = await answered(name, runOnPool(LOOK_UP, name));
     if (code === UNKNOWN)
       throw refused(name, msg`this node does not know it, or its directory server is down`);
-    const account = { ...parseAccount(name, output.split('\n')), realHome: '' };
+    // Whole lines only: a long output is cut, and part of a gid would be another group.
+    const account = { ...parseAccount(name, output.split('\n').slice(0, -1)), realHome: '' };
     const { uid, groups } = idsOf(account, account.gid);
     if ([uid, ...groups].some((id) => Math.floor((id - hostUid(spec, 0)) / LINUX_UIDS_PER_DRVM) === 0))
-      throw refused(name, msg`one of its ids belongs to this DRVM`);
+      throw new DrvsError(
+        'NotAllowed',
+        msg`the site account ${name} cannot be used: ${msg`one of its ids belongs to this DRVM`}`,
+        {
+          hint: 'Ask a supra-administrator to add the directory’s ids to the setting site.reservedIds, and to create the DRVM anew.',
+        },
+      );
     const asPerson = [...setprivOf(idsOf(account, account.gid)), 'sh', '-c', FIND_HOME, 'sh', account.home];
     const home = await answered(name, runOnPool('exec "$@"', ...asPerson));
     if (home.code !== 0) throw refused(name, msg`its home ${account.home} is not usable (${home.error})`);

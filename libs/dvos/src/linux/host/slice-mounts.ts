@@ -137,6 +137,7 @@ export class SliceMounts {
 
   /** By path alone, as root may not enter a home. runc gets a mount of its own, since it cannot enter the view. */
   async ensureHome(poolFolder: string, { name, realHome }: SiteAccount): Promise<void> {
+    await this.#dropMovedHome(name, realHome);
     const mounted = new Set(hostMounts().map(({ path }) => path));
     const bind = (source: string, path: string): Promise<string> | undefined =>
       mounted.has(path)
@@ -194,6 +195,15 @@ export class SliceMounts {
     await requireSiteFolder(folder, this.privateFolders, source);
     makePublicFolder(join(root, destination));
     return { source, destination, isWritable: isWritableFolder(folder) };
+  }
+
+  /** The site has moved the home to another export, as by changing an automounter's map. */
+  async #dropMovedHome(name: string, realHome: string): Promise<void> {
+    const mounts = hostMounts();
+    const current = mountOf(mounts, realHome);
+    const bound = mounts.find(({ path }) => path === this.#points.path(`home-${name}`));
+    if (bound && current?.type.startsWith('nfs') && current.device !== bound.device)
+      await this.releaseHome(name);
   }
 
   /** After the pool was mounted again, the old bind mount leads to a dead connection. */

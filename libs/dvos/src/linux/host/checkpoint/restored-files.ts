@@ -5,7 +5,7 @@ import { homeOf, type Localizable, msg, siteFolderPath } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
-import { hostsOfWritableFolders } from '../../../host/site-folders.js';
+import { hostsOfWritableFolders, siteMountOf } from '../../../host/site-folders.js';
 import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
@@ -48,7 +48,7 @@ export class RestoredFiles {
     if (!this.folder.hasBegun('dump')) {
       await this.#dropCachedNames(this.home.poolFolder);
       for (const [path, host] of Object.entries(
-        hostsOfWritableFolders(this.saved.withSiteHome(this.saved.siteFolders)),
+        await hostsOfWritableFolders(this.saved.withSiteHome(this.saved.siteFolders)),
       )) {
         if (host !== this.saved.findings?.site?.hosts?.[path])
           throw pinnedError(
@@ -143,7 +143,13 @@ export class RestoredFiles {
     }
     if (findings.site?.files.length) await this.#verifySiteFiles(pids, findings.site.files);
     const { home, watches } = this.saved;
-    const watched = await replayEvents(home, watches, unwatchedSinceMs, listings, this.#remoteFolders);
+    const watched = await replayEvents(
+      home,
+      watches,
+      unwatchedSinceMs,
+      listings,
+      await this.#remoteFolders(),
+    );
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
     if (!hasSource || watched === undefined) return;
     const isOwnWatch = isInAny([homeOf(home.account)], `${watched}/`) || !isInAny(['/home'], `${watched}/`);
@@ -151,9 +157,9 @@ export class RestoredFiles {
   }
 
   /** The task's home, if it is on one of the site's NFS servers. */
-  get #remoteFolders(): string[] {
+  async #remoteFolders(): Promise<string[]> {
     const { site } = this.saved.home;
-    return site && mountOf(hostMounts(), site.realHome)?.type.startsWith('nfs') ? [homeOf(site)] : [];
+    return site && (await siteMountOf(site.realHome))?.type.startsWith('nfs') ? [homeOf(site)] : [];
   }
 
   /** After `verify`: how the new device numbers, start times and CPU clocks could harm the restored task. */

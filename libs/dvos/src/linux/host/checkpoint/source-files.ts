@@ -162,6 +162,8 @@ export class SourceFiles {
       isInAny(writable, `${path}/`),
     );
     const { site } = this.home;
+    // First, because it has an automounter mount them.
+    const hosts = await hostsOfWritableFolders(this.saved.withSiteHome(folders));
     const onFuse = [...writable, ...(site ? [homeOf(site)] : [])].filter((path) =>
       mountOf(hostMounts(), site && path === homeOf(site) ? site.realHome : path)?.type.startsWith('fuse'),
     );
@@ -172,7 +174,7 @@ export class SourceFiles {
         open.filter(({ path }) => isInAny(onFuse, path)),
       ));
     if (obstacle !== undefined) throw pinnedError(obstacle);
-    return { folders, files, hosts: hostsOfWritableFolders(this.saved.withSiteHome(folders)) };
+    return { folders, files, hosts };
   }
 
   async #sharing(
