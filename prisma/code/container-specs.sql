@@ -73,7 +73,7 @@ CREATE TRIGGER "restriction_changed" AFTER UPDATE OF "restricted", "role" ON "ap
   WHEN ((NEW."restricted" AND NEW."role" = 'member') <> (OLD."restricted" AND OLD."role" = 'member'))
   EXECUTE FUNCTION restriction_changed();
 
--- The spec of a DRVM with site accounts depends on the site accounts of its department's users.
+-- The spec of a DRVM with site accounts depends on the site accounts of its department's enabled users.
 CREATE FUNCTION renew_site_account_specs() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path FROM CURRENT AS $$
 BEGIN
   UPDATE slice SET spec_generation = nextval('slice_spec_generation')
@@ -81,8 +81,8 @@ BEGIN
   RETURN NULL;
 END $$;
 
-CREATE TRIGGER site_account_changed AFTER UPDATE OF site_account, tenant_id ON app_user FOR EACH ROW
-  WHEN (OLD.site_account IS DISTINCT FROM NEW.site_account OR (OLD.site_account IS NOT NULL AND OLD.tenant_id IS DISTINCT FROM NEW.tenant_id))
+CREATE TRIGGER site_account_changed AFTER UPDATE OF site_account, tenant_id, disabled ON app_user FOR EACH ROW
+  WHEN (OLD.site_account IS DISTINCT FROM NEW.site_account OR (OLD.site_account IS NOT NULL AND (OLD.tenant_id, OLD.disabled) IS DISTINCT FROM (NEW.tenant_id, NEW.disabled)))
   EXECUTE FUNCTION renew_site_account_specs();
 CREATE TRIGGER site_account_removed AFTER DELETE ON app_user FOR EACH ROW
   WHEN (OLD.site_account IS NOT NULL) EXECUTE FUNCTION renew_site_account_specs();

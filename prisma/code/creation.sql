@@ -136,6 +136,9 @@ BEGIN
     SELECT generate_series(0, 12287) AS "number"
     EXCEPT SELECT "linux_number" FROM "drvm" WHERE "linux_number" IS NOT NULL
     EXCEPT SELECT "linux_number" FROM "quarantined_copy"
+    -- Number N has 65536 host ids from (4096 + N) * 65536.
+    EXCEPT SELECT generate_series(ids[1]::bigint / 65536 - 4096, ids[2]::bigint / 65536 - 4096)
+      FROM "setting", regexp_matches("value"::text, '([0-9]+)-([0-9]+)', 'g') AS ids WHERE "key" = 'site.reservedIds'
   ) free ORDER BY random() LIMIT 1;
   IF NOT FOUND THEN RAISE EXCEPTION 'all numbers of linux DRVMs are taken' USING ERRCODE = 'DR007'; END IF;
   RETURN NEW;

@@ -1,8 +1,11 @@
-import { readFileSync } from 'node:fs';
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { proveByLdap } from '../../apps/api/src/identity/single-sign-on/ldap.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
-import { startApi, type TestApi } from '../support/api.js';
+import { ApiClient, startApi, type TestApi } from '../support/api.js';
+import { ApiProcess } from '../support/api-process.js';
 import { startDirectory } from '../support/directory-server.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { describeWith } from '../support/requirements.js';
@@ -36,7 +39,7 @@ describeWith('slapd')('Sign-in by LDAP', () => {
     api = await startApi(await postgres.createDatabase());
     directory = await startDirectory({
       staff: ['rosa'],
-      students: ['ana', 'beto', 'dora', 'chief', 'fran', 'gil', 'hugo'],
+      students: ['ana', 'beto', 'dora', 'chief', 'fran', 'gil', 'hugo', 'IRuiz'],
       alumni: ['eva'],
     });
     (await api.admin.post('/tenants', { name: 'physics' })).expect(201);
@@ -64,11 +67,25 @@ describeWith('slapd')('Sign-in by LDAP', () => {
   });
 
   it('refuses a wrong or empty password, filter syntax, and other spellings of a name', async () => {
-    const setting = { ...directory.setting, nameAttribute: 'uid' } as never;
+    const setting = { ...directory.setting, nameAttribute: 'uid', groups } as never;
     expect(await signIn('ana', 'wrong')).toBe('NotAuthenticated');
     expect(await proveByLdap(setting, 'ana', '')).toBeNull();
     for (const name of ['an*', '*', 'ana)(uid=*', 'an\\61', ' ana', 'ana\0'])
       expect(await proveByLdap(setting, name, 'anaana')).toBeNull();
+  });
+
+  it('gives a name with capitals its groups, and the account that the nodes know', async () => {
+    (await configure({ groups: [{ ...groups[1], group: 'Students' }] })).expect(200);
+    expect(await signIn('iruiz', 'IRuizIRuiz')).toBe('ok');
+    expect(await user('iruiz')).toMatchObject({ role: 'member', siteAccount: 'IRuiz' });
+    (await configure({ accountDomain: 'example.org' })).expect(200);
+    expect(await signIn('iruiz@other.org', 'IRuizIRuiz')).toBe('NotAuthenticated');
+    expect(await signIn('IRuiz@example.org', 'IRuizIRuiz')).toBe('ok');
+    expect((await user('iruiz')).siteAccount).toBe('IRuiz@example.org');
+    await directory.replacePerson('IRuiz');
+    expect(await signIn('iruiz', 'IRuizIRuiz')).toBe('NotAllowed');
+    expect((await user('iruiz')).siteAccount).toBeNull();
+    (await configure()).expect(200);
   });
 
   it('uses StartTLS, and trusts no other certificate', async () => {
@@ -80,6 +97,24 @@ describeWith('slapd')('Sign-in by LDAP', () => {
     }
     (await configure()).expect(200);
   });
+
+  it('trusts the authorities of the system', async () => {
+    await using resources = new AsyncDisposableStack();
+    const folder = resources.use(mkdtempDisposableSync(join(tmpdir(), 'drvs-trust-'))).path;
+    const { caCertificate, ...setting } = directory.setting;
+    writeFileSync(join(folder, 'bundle'), caCertificate);
+    const other = await ApiProcess.on(await postgres.createDatabase(), folder, {
+      SSL_CERT_FILE: join(folder, 'bundle'),
+    });
+    resources.defer(() => other.kill());
+    await other.start();
+    const admin = new ApiClient(other.url, (await other.bootstrap()).token);
+    const value = { ...setting, groups: [{ group: 'staff', role: 'auditor' }] };
+    (await admin.send('PUT', '/settings/signIn.directory', { value })).expect(200);
+    (await new ApiClient(other.url, null).post('/auth/login', { name: 'rosa', password: 'rosarosa' })).expect(
+      200,
+    );
+  }, 120_000);
 
   it('gives nobody the user of a former owner of the name, or an administrator’s', async () => {
     expect(await signIn('dora')).toBe('ok');

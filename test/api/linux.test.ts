@@ -162,6 +162,21 @@ const fence = (name) => rest('POST', `nodes/${name}/fence`, { confirmed: true })
 
 describe('the spec of a linux DRVM', () => {
   test(
+    'has host ids outside the ranges of the directory',
+    async () => {
+      const [agent] = await nodes('n1');
+      await expect(rest('PUT', 'settings/site.reservedIds', { value: '9-1' })).rejects.toThrow('ends before');
+      const first = 2 ** 28 + 77 * 65_536;
+      await rest('PUT', 'settings/site.reservedIds', {
+        value: `1000-${first - 1}, ${first + 65_536}-2000200000`,
+      });
+      const id = await create().finally(() => rest('DELETE', 'settings/site.reservedIds'));
+      expect(agent.specs.get(id).linux.number).toBe(77);
+    },
+    TEST_MS,
+  );
+
+  test(
     'has a number that no other DRVM has',
     async () => {
       const [agent] = await nodes('n1');

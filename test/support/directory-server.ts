@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Client } from 'ldapts';
+import { Attribute, Change, Client, Control } from 'ldapts';
 import { freePort } from './ports.js';
 import { siteAuthority } from './site-authority.js';
 import { eventually } from './stack.js';
@@ -13,8 +13,11 @@ import { eventually } from './stack.js';
 const BASE = 'dc=example,dc=org';
 const ADMIN = `cn=admin,${BASE}`;
 
+/** Lets the administrator write an entryUUID. */
+const RELAX_RULES = '1.3.6.1.4.1.4203.666.5.12';
+
 const personEntry = (name) => ({
-  objectClass: 'inetOrgPerson',
+  objectClass: ['inetOrgPerson', 'shadowAccount'],
   uid: name,
   cn: `${name} campus`,
   sn: name,
@@ -44,7 +47,10 @@ export async function startDirectory(groups: Record<string, string[]>) {
   const entries = {
     [BASE]: { objectClass: ['dcObject', 'organization'], dc: 'example', o: 'example' },
     ...Object.fromEntries(
-      ['people', 'groups'].map((ou) => [`ou=${ou},${BASE}`, { objectClass: 'organizationalUnit', ou }]),
+      ['people', 'groups', 'guests'].map((ou) => [
+        `ou=${ou},${BASE}`,
+        { objectClass: 'organizationalUnit', ou },
+      ]),
     ),
     ...Object.fromEntries(
       Object.values(groups)
@@ -83,6 +89,12 @@ export async function startDirectory(groups: Record<string, string[]>) {
     await once(socket, 'connect');
     return socket.destroy();
   });
+  const asAdmin = async (work: (client: Client) => Promise<void>) => {
+    const client = new Client({ url, tlsOptions: { ca: authority.root } });
+    await client.bind(ADMIN, 'secret');
+    await work(client).finally(() => client.unbind());
+  };
+  const dnOf = (name: string) => `uid=${name},ou=people,${BASE}`;
   return {
     plainUrl,
     /** For `signIn.directory`. */
@@ -95,18 +107,29 @@ export async function startDirectory(groups: Record<string, string[]>) {
       groupsBase: `ou=groups,${BASE}`,
     },
     /** Gives the name to a new entry, as when its person has left. */
-    async replacePerson(name: string) {
-      const client = new Client({ url, tlsOptions: { ca: authority.root } });
-      await client.bind(ADMIN, 'secret');
-      await client.del(`uid=${name},ou=people,${BASE}`);
-      await client.add(`uid=${name},ou=people,${BASE}`, personEntry(name));
-      await client.unbind();
-    },
-    async renamePerson(from: string, to: string) {
-      const client = new Client({ url, tlsOptions: { ca: authority.root } });
-      await client.bind(ADMIN, 'secret');
-      await client.modifyDN(`uid=${from},ou=people,${BASE}`, `uid=${to}`);
-      await client.unbind();
+    replacePerson: (name: string) =>
+      asAdmin(async (client) => {
+        await client.del(dnOf(name));
+        await client.add(dnOf(name), personEntry(name));
+      }),
+    renamePerson: (from: string, to: string) => asAdmin((client) => client.modifyDN(dnOf(from), `uid=${to}`)),
+    removePerson: (name: string) => asAdmin((client) => client.del(dnOf(name))),
+    restorePerson: (name: string, entryUUID: string) =>
+      asAdmin((client) =>
+        client.add(
+          dnOf(name),
+          { ...personEntry(name), entryUUID },
+          new Control(RELAX_RULES, { critical: true }),
+        ),
+      ),
+    /** To the base `ou=guests`. */
+    movePerson: (name: string) =>
+      asAdmin((client) => client.modifyDN(dnOf(name), `uid=${name},ou=guests,${BASE}`)),
+    setDisabled(name: string, isDisabled: boolean) {
+      const modification = new Attribute({ type: 'shadowExpire', values: [isDisabled ? '1' : '-1'] });
+      return asAdmin((client) =>
+        client.modify(dnOf(name), new Change({ operation: 'replace', modification })),
+      );
     },
     async stop() {
       server.kill();

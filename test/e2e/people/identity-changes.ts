@@ -58,6 +58,18 @@ export function remappingTests(anas, betos) {
     await drvs('user remove gabi --yes');
   });
 
+  test('disabling a user ends their detached console', async () => {
+    await addMember('hugo');
+    await rest('PATCH', 'users/beto', { siteAccount: null });
+    await drvs(`user set hugo --site-account ${betos}`);
+    const console = await openConsole('hugo');
+    await rest('PATCH', 'users/hugo', { disabled: true });
+    await ended(console.pid);
+    expect((await stack.list('drvms/lab/processes')).map(({ pid }) => pid)).not.toContain(console.pid);
+    await drvs(`user set beto --site-account ${betos}`);
+    await drvs('user remove hugo --yes');
+  });
+
   test('a removed mapping ends a detached console, and leaves a run', async () => {
     const [console, task] = [await openConsole('beto'), await start('beto', 'sleep 600')];
     await rest('PATCH', 'users/beto', { siteAccount: null });

@@ -44,7 +44,7 @@ export const WITH_SPEC = {
       outbound: true,
       proxy: true,
       users: {
-        where: { siteAccount: { not: null } },
+        where: { siteAccount: { not: null }, disabled: false },
         select: { siteAccount: true },
         orderBy: { name: 'asc' },
       },

@@ -49,7 +49,7 @@ export class Admissions {
   async #admit(person: ProvenPerson, { newcomersTo, groups, givesSiteAccounts }: Rules): Promise<UserRow> {
     const { user, refusal } = await this.database.system(async (tx) => {
       const known = await knownPerson(tx, person, newcomersTo, groups);
-      const admission = givesSiteAccounts ? await withSiteAccount(tx, known, person.name) : known;
+      const admission = givesSiteAccounts ? await withSiteAccount(tx, known, person) : known;
       const { name, role, tenantId } = admission.user;
       const { changes } = admission;
       if (changes.length > 0) {

@@ -11,6 +11,8 @@ export interface ProvenPerson {
   name: string;
   /** The name is an address that the provider says it has not verified. */
   isNameUnverified?: boolean;
+  /** The person's login name on the nodes, if the directory knows it. */
+  siteAccount?: string;
   displayName?: string;
   email?: string;
   groups?: string[];

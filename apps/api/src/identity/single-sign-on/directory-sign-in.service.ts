@@ -1,11 +1,14 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { Database } from '../../platform/database/database.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { AuthService } from '../auth/auth.service.js';
 import { NO_PASSWORD } from '../auth/password.js';
 import type { UserRow } from '../auth/user.repository.js';
 import { Admissions } from './admission.service.js';
-import { LDAP_ISSUER, proveByLdap } from './ldap.js';
+import { DirectoryWatch } from './directory-watch.js';
+import { proveByLdap } from './ldap.js';
+import { LDAP_ISSUER } from './ldap-accounts.js';
 
 /** Sign-in with the campus password, wherever DRVS asks for one. */
 @Injectable()
@@ -16,6 +19,8 @@ export class DirectorySignIn {
     private readonly settings: SettingsService,
     private readonly admissions: Admissions,
     private readonly auth: AuthService,
+    private readonly database: Database,
+    private readonly watch: DirectoryWatch,
   ) {
     auth.checkElsewhere = (name, password, address, known) => this.#check(name, password, address, known);
   }
@@ -41,6 +46,12 @@ export class DirectorySignIn {
         cause,
       });
     });
-    return person && this.admissions.admit(person, directory, { address, by: LDAP_ISSUER });
+    if (person === null) return null;
+    const linked = await this.database.unrestricted.user.findFirst({
+      where: { oidcSubject: { in: person.subjects } },
+    });
+    if (linked) await this.watch.apply(linked, 'enabled');
+    const subject = linked?.oidcSubject ?? person.subject;
+    return this.admissions.admit({ ...person, subject }, directory, { address, by: LDAP_ISSUER });
   }
 }

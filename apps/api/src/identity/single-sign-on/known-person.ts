@@ -110,12 +110,14 @@ async function mayLink(tx: Transaction, user: UserRow, person: ProvenPerson): Pr
 export async function withSiteAccount(
   tx: Transaction,
   admission: Admission,
-  name: string,
+  person: ProvenPerson,
 ): Promise<Admission> {
   const { user, changes, refusal } = admission;
-  const siteAccount = AccountName.safeParse(name).data ?? null;
+  const siteAccount = AccountName.safeParse(person.siteAccount).data ?? null;
   const isMappedByHand = user.siteAccount !== null && !user.siteAccountFromDirectory;
-  if (refusal || isMappedByHand || user.siteAccount === siteAccount) return admission;
+  // Earlier releases gave names in lower case, and DRVMs know the account by that spelling.
+  const isSame = user.siteAccount?.toLowerCase() === siteAccount?.toLowerCase();
+  if (refusal || isMappedByHand || isSame) return admission;
   if (user.siteAccount === null) {
     // A department's administrator may have made the user, so every other way to sign in as them ends.
     await credentialRepository.revokeAllOf(tx, user.id);
@@ -127,12 +129,15 @@ export async function withSiteAccount(
 /** The directory has given the name to this person, so other entries lose its site account. @returns their users */
 export async function unmapFormerHolders(
   tx: Transaction,
-  { name, subject }: ProvenPerson,
+  { name, siteAccount = name, subject }: ProvenPerson,
 ): Promise<UserRow[]> {
-  const where = { siteAccount: name, siteAccountFromDirectory: true, oidcSubject: { not: subject } };
+  const names = [name, siteAccount.toLowerCase()];
+  const holders = await tx.$queryRaw<{ id: string }[]>`SELECT id FROM app_user
+    WHERE lower(site_account) = ANY(${names}) AND site_account_from_directory AND oidc_subject <> ${subject} ORDER BY id`;
   const unmapped: UserRow[] = [];
-  for (const { id } of await tx.user.findMany({ where, orderBy: { id: 'asc' } })) {
-    if ((await userRepository.lock(tx, id)).siteAccount === name) unmapped.push(await remap(tx, id, null));
+  for (const { id } of holders) {
+    const held = (await userRepository.lock(tx, id)).siteAccount ?? '';
+    if (names.includes(held.toLowerCase())) unmapped.push(await remap(tx, id, null));
   }
   return unmapped;
 }

@@ -1,105 +1,81 @@
-/** Checks a password against an LDAP directory, always over TLS with a verified certificate. */
-import { isIP } from 'node:net';
-import { Client, type Entry, EqualityFilter, InvalidCredentialsError, OrFilter } from 'ldapts';
+/** Checks a password against an LDAP directory. */
+import type { Entry } from 'ldapts';
 import type { Directory } from '../../platform/settings/settings.js';
 import { DisplayName, Email } from '../users/user-input.js';
 import type { ProvenPerson } from './claims.js';
+import { ACCOUNT_ATTRIBUTES, isDisabled, subjectsOf } from './ldap-accounts.js';
+import { anyOf, LdapConnection, lowerCase, normalDn, valuesOf } from './ldap-connection.js';
+import { GROUP_ATTRIBUTES, groupsOf } from './ldap-groups.js';
 
-export const LDAP_ISSUER = 'ldap';
-const TIMEOUT_MS = 10_000;
+/** They hold NAME@DOMAIN in Active Directory and in FreeIPA. */
+const PRINCIPAL_ATTRIBUTES = ['userPrincipalName', 'krbPrincipalName'];
+/** FreeIPA's copies of its entries for old clients, and its staged and preserved people. */
+const SHADOW_TREES = /,cn=(compat|provisioning),/;
 
-const valuesOf = (entry: Entry, attribute: string): string[] =>
-  Object.entries(entry)
-    .filter(([name]) => name.toLowerCase() === attribute.toLowerCase())
-    .flatMap(([, values]) => [values].flat())
-    .map((value) => (typeof value === 'string' ? value : value.toString('hex')));
+export interface DirectoryPerson extends ProvenPerson {
+  /** All that identify the entry. `subject` is the first. */
+  subjects: string[];
+}
 
-/** @returns null for a wrong name or password. @throws Error if the directory cannot tell */
+/** @returns null for a wrong name or password, or a disabled account. @throws Error if the directory cannot tell */
 export async function proveByLdap(
   directory: Directory,
-  name: string,
+  typedName: string,
   password: string,
-): Promise<ProvenPerson | null> {
-  // A server takes an empty password for an anonymous bind, which succeeds (RFC 4513, section 5.1.2).
-  if (password === '') return null;
-  const { url, caCertificate: ca, bindDn, bindPassword } = directory;
-  const host = new URL(url).hostname.replace(/^\[|\]$/g, '');
-  const tls = { ca, host, ...(isIP(host) === 0 && { servername: host }) };
-  const isTls = /^ldaps/i.test(url);
-  const client = new Client({
-    url,
-    timeout: TIMEOUT_MS,
-    connectTimeout: TIMEOUT_MS,
-    ...(isTls && { tlsOptions: tls }),
-  });
-  // The client would connect again by itself, and then without StartTLS.
-  const connected = (): Client => {
-    if (!client.isConnected) throw new Error('the server has closed the connection');
-    return client;
-  };
-  try {
-    if (!isTls) await client.startTLS(tls);
-    if (bindDn !== undefined) await (isTls ? client : connected()).bind(bindDn, bindPassword);
-    const entry = await findPerson(isTls ? client : connected(), directory, name);
-    if (entry === undefined) return null;
-    const groups = await groupsOf(connected(), directory, entry, name);
-    try {
-      await connected().bind(entry.dn, password);
-    } catch (error) {
-      if (error instanceof InvalidCredentialsError) return null;
-      throw error;
-    }
-    return { ...personOf(entry), name, groups };
-  } finally {
-    // The result stands if the connection is gone already.
-    await client.unbind().catch(() => undefined);
-  }
-}
-
-/** The filter is built as a value, so no character of a name is syntax. A server also matches other spellings of a name. */
-async function findPerson(
-  client: Client,
-  { peopleBase, nameAttribute }: Directory,
-  name: string,
-): Promise<Entry | undefined> {
-  const { searchEntries } = await client.search(peopleBase, {
-    filter: new EqualityFilter({ attribute: nameAttribute, value: name }),
-    attributes: [nameAttribute, 'entryUUID', 'objectGUID', 'displayName', 'cn', 'mail', 'memberOf'],
-    explicitBufferAttributes: ['objectGUID'],
-  });
-  const [entry, other] = searchEntries;
-  if (other) throw new Error(`several entries have the ${nameAttribute} ${name}`);
-  const lower = (text: string): string => text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
-  return entry && valuesOf(entry, nameAttribute).map(lower).includes(name) ? entry : undefined;
-}
-
-async function groupsOf(
-  client: Client,
-  { groupsBase }: Directory,
-  entry: Entry,
-  name: string,
-): Promise<string[]> {
-  const listed = valuesOf(entry, 'memberOf');
-  if (groupsBase === undefined) return listed;
-  const filters = Object.entries({ member: entry.dn, uniqueMember: entry.dn, memberUid: name }).map(
-    ([attribute, value]) => new EqualityFilter({ attribute, value }),
-  );
-  const { searchEntries } = await client.search(groupsBase, {
-    filter: new OrFilter({ filters }),
-    attributes: ['cn'],
-  });
-  return [...listed, ...searchEntries.flatMap((group) => valuesOf(group, 'cn'))];
-}
-
-/** A name or a DN can pass to another person, and the entry's UUID cannot. */
-function personOf(entry: Entry): Pick<ProvenPerson, 'subject' | 'displayName' | 'email'> {
+): Promise<DirectoryPerson | null> {
+  await using connection = await LdapConnection.open(directory);
+  const found = await findPerson(connection, directory, typedName);
+  if (found === undefined || isDisabled(found.entry)) return null;
+  const { entry, spelling } = found;
+  const name = lowerCase(spelling);
+  const groups = new Set((await groupsOf(connection, directory, entry, [spelling, name])).map(normalDn));
+  if (!(await connection.acceptsPassword(entry.dn, password))) return null;
+  const subjects = subjectsOf(entry);
+  if (subjects[0] === undefined)
+    throw new Error(
+      `${entry.dn} shows no entryUUID, objectGUID, ipaUniqueID or nsUniqueId; set a bindDn that may read one`,
+    );
   const first = (...attributes: string[]): string | undefined =>
     attributes.flatMap((each) => valuesOf(entry, each))[0];
-  const id = first('entryUUID', 'objectGUID');
-  if (id === undefined) throw new Error(`${entry.dn} has neither an entryUUID nor an objectGUID`);
+  // sssd and winbind show the names of Active Directory in lower case.
+  const account = first('objectGUID') === undefined ? spelling : name;
   return {
-    subject: `${LDAP_ISSUER}|${id}`,
+    subject: subjects[0],
+    subjects,
+    name,
+    siteAccount: directory.accountDomain ? `${account}@${directory.accountDomain}` : account,
     displayName: DisplayName.safeParse(first('displayName', 'cn')).data,
     email: Email.safeParse(first('mail')).data,
+    // As the rules spell them.
+    groups: directory.groups.map(({ group }) => group).filter((group) => groups.has(normalDn(group))),
   };
+}
+
+/** @returns the entry with that name, bare or qualified, and the bare name as the directory spells it */
+async function findPerson(
+  connection: LdapConnection,
+  { peopleBase, nameAttribute, accountDomain }: Directory,
+  typedName: string,
+): Promise<{ entry: Entry; spelling: string } | undefined> {
+  const attributes = [nameAttribute, 'displayName', 'cn', 'mail', ...ACCOUNT_ATTRIBUTES, ...GROUP_ATTRIBUTES];
+  const [bare = '', domain, more] = typedName.split('@');
+  const candidates: [attribute: string, value: string][] = [[nameAttribute, typedName]];
+  if (domain !== undefined && more === undefined) {
+    if (domain === accountDomain?.toLowerCase()) candidates.push([nameAttribute, bare]);
+    // Kerberos realms are case-sensitive, and in capitals.
+    for (const attribute of PRINCIPAL_ATTRIBUTES)
+      candidates.push([attribute, `${bare}@${domain.toUpperCase()}`]);
+  }
+  for (const [attribute, value] of candidates) {
+    const all = await connection.search(peopleBase, anyOf([[attribute, value]]), [
+      ...new Set([attribute, ...attributes]),
+    ]);
+    const [entry, other] = all.length > 1 ? all.filter(({ dn }) => !SHADOW_TREES.test(normalDn(dn))) : all;
+    if (other) throw new Error(`several entries have the ${attribute} ${value}`);
+    // A server also matches other spellings, such as those with spaces around them.
+    const match = entry && valuesOf(entry, attribute).find((each) => lowerCase(each) === lowerCase(value));
+    const spelling = match && (attribute === nameAttribute ? match : valuesOf(entry, nameAttribute)[0]);
+    if (entry && spelling) return { entry, spelling };
+  }
+  return undefined;
 }

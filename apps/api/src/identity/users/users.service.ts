@@ -104,6 +104,7 @@ export class UsersService {
       const rights = changesRole(change) ? await this.#newRights(tx, actor, row, change) : {};
       if (restricted) requireRestrictable({ ...row, ...rights });
       if (change.linksByName) requireLinkableByName({ ...row, ...rights }, change);
+      if (disabled === false && !endsLink(row, change)) requireEnabledInDirectory(row);
       const profile = { displayName, email, disabled, expiresAt, oidcSubject, restricted, siteAccount };
       const decided = restricted !== undefined && { needsRestriction: false };
       const isOwn = row.id === actor.userId;
@@ -213,8 +214,17 @@ function identityColumns(user: UserRow, change: UserChange): Partial<User> {
     change.siteAccount !== undefined || (user.siteAccountFromDirectory && endsLink(user, change));
   return {
     linksByName: change.linksByName ?? keepsWaiting,
+    ...((change.disabled !== undefined || endsLink(user, change)) && { disabledByDirectory: null }),
     ...(isRemapped && { siteAccount, siteAccountFromDirectory: false }),
   };
+}
+
+function requireEnabledInDirectory({ name, disabled, disabledByDirectory }: UserRow): void {
+  if (!disabled || disabledByDirectory === null) return;
+  throw new DrvsError('StateConflict', msg`${name} is disabled or missing in the campus directory`, {
+    field: 'disabled',
+    hint: msg`Enable the person there, and DRVS follows. Or unlink the user first: \`drvs user set ${name} --oidc-subject ''\`.`,
+  });
 }
 
 function requireLinkableByName(user: UserRow, { oidcSubject = user.oidcSubject }: UserChange): void {

@@ -75,14 +75,33 @@ const Directory = z
     bindPassword: z.string().min(1).max(1_000).optional(),
     peopleBase: z.string().min(1).max(1_000),
     nameAttribute: LdapAttribute.default('uid'),
-    /** The groups below it count by their `cn`. Those in a person's `memberOf` count by their DN. */
+    /** The groups below it count by their `cn`. Those in a person's `memberOf` also count by their DN. */
     groupsBase: z.string().min(1).max(1_000).optional(),
     /** A person's name in the directory is also their account on the nodes. */
     givesSiteAccounts: z.boolean().default(false),
+    /** The nodes know people as NAME@DOMAIN, as with sssd's `use_fully_qualified_names`. */
+    accountDomain: z
+      .string()
+      .regex(/^[A-Za-z\d]([A-Za-z\d.-]{0,98}[A-Za-z\d])?$/, 'expected a domain such as ad.example.org')
+      .optional(),
     ...IdentityProvider.pick({ groups: true, newcomersTo: true }).shape,
   })
   .refine(({ bindDn, bindPassword }) => !bindDn === !bindPassword, 'bindDn and bindPassword go together');
 export type Directory = z.infer<typeof Directory>;
+
+/** `drvm_linux_number()` in prisma/code/creation.sql reads this text. */
+const IdRanges = z
+  .string()
+  .trim()
+  .max(1_000)
+  .regex(
+    /^\d{1,10}-\d{1,10}(,\s*\d{1,10}-\d{1,10})*$/,
+    'expected ranges such as 1234400000-1234599999, separated by commas',
+  )
+  .refine(
+    (text) => [...text.matchAll(/(\d+)-(\d+)/g)].every(([, first, last]) => Number(first) <= Number(last)),
+    'a range ends before it begins',
+  );
 
 const days = (limit: number) => z.int().min(1).max(limit);
 const places = z.int().min(1).max(10_000);
@@ -110,6 +129,11 @@ export const SETTINGS = {
       .nullable(),
     default: null,
     about: "where the portal's Support link leads; null: no link",
+  }),
+  'site.reservedIds': setting({
+    schema: IdRanges.nullable(),
+    default: null,
+    about: "the ranges of the directory's uids and gids, which new DRVMs do not use on the nodes; null: none",
   }),
   'site.applications': setting({
     schema: z

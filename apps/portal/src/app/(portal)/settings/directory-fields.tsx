@@ -52,6 +52,7 @@ export function DirectoryFields({
             checked={directory.givesSiteAccounts ?? false}
             onChange={(event) => onChange({ ...directory, givesSiteAccounts: event.currentTarget.checked })}
           />
+          <TextInput {...text('accountDomain')} />
           <GroupRules
             rules={directory.groups ?? []}
             onChange={(groups) => onChange({ ...directory, groups })}

@@ -38,6 +38,7 @@ export interface Directory extends Pick<Provider, 'groups' | 'newcomersTo'> {
   nameAttribute?: string;
   groupsBase?: string;
   givesSiteAccounts?: boolean;
+  accountDomain?: string;
 }
 export interface AddressRange {
   first: string;
