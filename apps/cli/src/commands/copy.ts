@@ -52,7 +52,7 @@ export function registerCopy(program: Command, shell: Shell): void {
         const typed = [first, ...rest.slice(0, -1)].flatMap((source) =>
           parsePlace(source).drvm === null ? localPaths.expand(source) : source,
         );
-        const target = pinned(parsePlace(rest.at(-1)!));
+        const target = checkedTarget(parsePlace(rest.at(-1)!));
         const drvm = drvmOf(
           typed.map((source) => parsePlace(source)),
           target,
@@ -90,10 +90,13 @@ export function registerCopy(program: Command, shell: Shell): void {
     );
 }
 
-/** Resolves the links on the way to a local directory now, since the download could replace one of them. */
-function pinned(target: Place): Place {
+/** Checks the name of a local target, and resolves the links to a directory now, since the download could replace one of them. */
+function checkedTarget(target: Place): Place {
   const { drvm, path } = target;
   if (drvm !== null || path === '-') return target;
+  const name = localPaths.nameOf(path);
+  // Node would create a file named NUL, which other programs of Windows can neither open nor delete.
+  if (name !== null) localPaths.below('.', name);
   const real = valueOr(() => (statSync(path).isDirectory() ? realpathSync.native(path) : null), null);
   return real === null || real === resolve(path) ? target : { drvm, path: real };
 }

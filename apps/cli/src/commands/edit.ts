@@ -29,7 +29,7 @@ export function registerEdit(program: Command, shell: Shell): void {
         });
       }
       const folder = mkdtempSync(join(tmpdir(), 'drvs-edit-'));
-      const copy = localPaths.below(folder, localPaths.usableName(posix.basename(path)));
+      const copy = localPaths.below(folder, localPaths.usableName(plainName(path)));
       writeFileSync(copy, text);
       const startedAtMs = performance.now();
       let isSaved: boolean;
@@ -57,6 +57,12 @@ export function registerEdit(program: Command, shell: Shell): void {
       rmSync(folder, { recursive: true });
       shell.result({ path, isSaved }, () => (isSaved ? `saved ${path}\n` : 'no changes\n'));
     });
+}
+
+/** An editor on Windows may be a batch file, as `code` is, which would interpret `%` and `&` in the name. */
+function plainName(path: string): string {
+  const name = posix.basename(path);
+  return localPaths.isWindows ? name.replace(/[^\p{L}\p{N}.-]/gu, '_') : name;
 }
 
 /** The variable may have arguments, as in `code --wait`. */

@@ -72,13 +72,15 @@ export function serverNode(root: string): string {
   }
 }
 
+export function assertLinux(): void {
+  if (process.platform === 'linux') return;
+  throw new Failure('UnsupportedSystem', 'the DRVS servers run on Linux only', {
+    hint: 'To use an existing cluster, run `drvs login URL`.',
+  });
+}
+
 /** What `up` checks of an installation, in place of building. */
 export function assertInstalled(root: string, hasPortal: boolean, basePath: string): void {
-  if (process.platform !== 'linux') {
-    throw new Failure('UnsupportedSystem', 'the DRVS servers run on Linux only', {
-      hint: 'To use an existing cluster, run `drvs login URL`.',
-    });
-  }
   const { api, agent, supervisor, portal } = programs(root);
   const missing = [api, agent, supervisor, ...(hasPortal ? [portal] : [])].find((path) => !existsSync(path));
   if (missing) {

@@ -37,7 +37,7 @@ import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './p
 import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
 import { clusterFolder, findPostmaster, initialise, isInitialised, preparePostgres } from './postgres.js';
 import { endProcess, isAlive, type ProcessIdentity } from './process-identity.js';
-import { assertInstalled, DRVS, isCheckout, programs, serverNode } from './repository.js';
+import { assertInstalled, assertLinux, DRVS, isCheckout, programs, serverNode } from './repository.js';
 import { restoreControlPlane } from './restore.js';
 import { isSupervised, liveProcessOf, type RunFile, readRunFile } from './run-file.js';
 import { MAX_NODES, shareOf } from './shares.js';
@@ -77,6 +77,7 @@ const DRVMS_WITHIN_MS = 60_000;
 const DRVMS_POLL_MS = 250;
 
 export async function up(shell: Shell, root: string, options: UpOptions): Promise<UpResult> {
+  assertLinux();
   const folder = dataFolder(options.data);
   if (options.backup !== undefined && options.restore === undefined)
     throw usage('--backup requires --restore');
