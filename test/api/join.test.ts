@@ -152,6 +152,9 @@ test(
     await until('the unit is restarted', () => calls().includes('restart'));
     startAgent();
     expect(await joined).toMatch(/^0 node1 has joined http/);
+    expect(await joined).toMatch(
+      /\nmol: offered\n.*\nlinux: not offered: .*Start its agent with DRVS_POOL\./s,
+    );
     expect(credential()).not.toBe(before);
   },
   WITHIN_MS,

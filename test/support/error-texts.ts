@@ -25,14 +25,18 @@ const PLAIN_TEXTS: Readonly<Record<string, readonly string[]>> = {
   'apps/api/src/orchestration/maintenance/upgrade.service.ts': ['reasons.set', 'staying'],
   'apps/node-agent/src/inventory/check.ts': ['detail'],
   'libs/dvos/src/host/pool/pool-health.ts': ['DrvsError'],
+  'libs/dvos/src/host/program-checks.ts': ['obstacleOf', 'STILL_TRYING'],
+  'libs/dvos/src/host/programs.ts': ['remedy'],
   'libs/dvos/src/linux/host/checkpoint/cpu-profile.ts': ['refuse'],
   'libs/dvos/src/linux/host/checkpoint/criu-support.ts': ['notes', 'DrvsError'],
   'libs/dvos/src/linux/host/checkpoint/obstacles.ts': ['CRIU_REFUSALS', 'explainRefusal'],
+  'libs/dvos/src/linux/host/node-trial.ts': ['tryContainer'],
   'libs/dvos/src/linux/jobs/budgets.ts': ['detail'],
   'libs/dvos/src/linux/jobs/job-control.ts': ['job.detail'],
   'libs/dvos/src/linux/jobs/job-end.ts': ['job.detail'],
   'libs/dvos/src/linux/jobs/prospects.ts': ['detail'],
   'libs/dvos/src/supervisor/host/support.ts': ['missingSupport'],
+  'libs/dvos/src/vm/host/host.ts': ['obstacles.push'],
   'libs/policy/src/plan/reasons.ts': ['ADVICE'],
 };
 

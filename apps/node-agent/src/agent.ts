@@ -5,8 +5,10 @@ import {
   type ContainerEvent,
   HEARTBEAT_MS,
   isPlainBeyondLoopback,
+  kindsOf,
   type NodeInventory,
 } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { apiAddress } from './channel/api-address.js';
 import { Channel } from './channel/channel.js';
 import { EventBacklog } from './channel/event-backlog.js';
@@ -24,6 +26,8 @@ import { AGENT_VERSION } from './version.js';
 
 /** How often the host is checked for changes of its resources, and the disk's use measured. */
 const INVENTORY_EVERY_MS = 30_000;
+/** How long the first inventory waits for the trials of the drivers. The API must not take a node with DRVMs for down. */
+const PROOF_MS = { empty: 120_000, busy: 2_000 };
 /** Every so many heartbeats carry what is known of the other nodes. */
 const KNOWN_EVERY_BEATS = 3;
 
@@ -83,6 +87,9 @@ export class Agent {
     if (this.parts.config.pool && process.getuid?.() === 0)
       void this.parts.networkKey.probe().then(() => this.#refreshInventory());
     await pool.watch(() => this.#refreshInventory());
+    await within(supervisor.list().length > 0 ? PROOF_MS.busy : PROOF_MS.empty, this.parts.drivers.prove());
+    this.#refreshInventory();
+    this.#saveKinds();
     const api = apiAddress(config, data.credential()?.fingerprint);
     const credentials = new Credentials(config, data, log, () => this.#inventory, this.#abort.signal);
     const credential = await credentials.load(api);
@@ -159,6 +166,8 @@ export class Agent {
   }
 
   async #rescan(): Promise<void> {
+    // It reports its own failures, and a trial that hangs must not hold up the rest.
+    void this.parts.drivers.prove();
     await this.parts.supervisor.measureDisk();
     this.#refreshInventory();
     await this.parts.imageJobs.sweep(() => this.parts.supervisor.images());
@@ -170,6 +179,16 @@ export class Agent {
     if (isDeepStrictEqual(inventory, this.#inventory)) return;
     this.#inventory = inventory;
     this.#channel?.emit('inventory', inventory);
+    this.#saveKinds();
+  }
+
+  #saveKinds(): void {
+    const { traits, enforcement } = this.#inventory;
+    try {
+      this.parts.data.setKinds(kindsOf(traits, enforcement.notes));
+    } catch (error) {
+      this.parts.log.warn({ err: error }, 'the offered kinds could not be saved');
+    }
   }
 
   async #every(periodMs: number, work: () => void | Promise<void>): Promise<void> {

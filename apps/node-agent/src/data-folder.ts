@@ -1,12 +1,24 @@
 import { createHash } from 'node:crypto';
-import { chmodSync, existsSync, lchownSync, mkdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, NodeKind } from '@drvs/contracts';
 import { StateFile, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { claimForVersion } from './folder-version.js';
 import { AGENT_VERSION } from './version.js';
+
+const KINDS_FILE = 'kinds.json';
 
 /** What enrolment gave; kept with mode 0600. */
 export const Credential = z.object({
@@ -29,6 +41,7 @@ export type Credential = z.infer<typeof Credential>;
  *     modules/          instrumented programs
  *     cluster.json      what makes this agent a member among those of the cluster
  *     roster/           who belongs to the cluster, and the Raft log of a voter
+ *     kinds.json        the kinds of DVOS that the node offers, for `join` to print
  *     devices.json      files of devices that containers own now, and whose they were before
  */
 export class DataFolder {
@@ -93,6 +106,12 @@ export class DataFolder {
     writeCredential(this.path, credential);
   }
 
+  setKinds(kinds: readonly NodeKind[]): void {
+    const path = join(this.path, KINDS_FILE);
+    writeFileSync(`${path}.part`, JSON.stringify(kinds));
+    renameSync(`${path}.part`, path);
+  }
+
   async close(): Promise<void> {
     await new Promise((resolve) => this.lock.close(resolve));
   }
@@ -145,4 +164,10 @@ function holder(path: string): string {
   } catch {
     return '';
   }
+}
+
+/** As the agent of this folder last saw them. None if it is of an earlier release, or could not write. */
+export function readKinds(folder: string): NodeKind[] {
+  const path = join(folder, KINDS_FILE);
+  return existsSync(path) ? NodeKind.array().parse(JSON.parse(readFileSync(path, 'utf8'))) : [];
 }

@@ -28,6 +28,7 @@ export * from './method-contract.js';
 export * from './method-lookup.js';
 export * from './migration-preview.js';
 export * from './node-check.js';
+export * from './node-kinds.js';
 export * from './people.js';
 export * from './personal-disk.js';
 export * from './port-forward.js';

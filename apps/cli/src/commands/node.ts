@@ -1,5 +1,11 @@
 import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
-import { DrvsError, isLoopback, type MaintenanceOutcome, parseJoinToken } from '@drvs/contracts';
+import {
+  DrvsError,
+  describeKind,
+  isLoopback,
+  type MaintenanceOutcome,
+  parseJoinToken,
+} from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
@@ -220,7 +226,9 @@ const SIGHT = {
 };
 
 function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string {
-  const { capacity, used, enforcement } = node;
+  const { capacity, used, enforcement, kinds = [] } = node;
+  const isListed = (note: string): boolean =>
+    kinds.some(({ notes }) => notes.some((each) => note.endsWith(each)));
   const facts = renderFacts([
     ['Name', node.name],
     ['Id', node.id],
@@ -253,7 +261,8 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
       'Linux tasks',
       node.traits?.includes('dvos:linux') ? 'their traffic between nodes is not encrypted' : null,
     ],
-    ['Notes', enforcement?.notes.join('; ')],
+    ...kinds.map((each): [string, string] => [`Kind ${each.kind}`, describeKind(each)]),
+    ['Notes', enforcement?.notes.filter((note) => !isListed(note)).join('; ')],
     ['Traits', node.traits?.join(', ')],
   ]);
   const part = <T>(

@@ -6,13 +6,13 @@
 import { accessSync, constants, existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type NodeInventory } from '@drvs/contracts';
+import { DrvsError, describeKind, type NodeInventory } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { writeDurably } from '@drvs/drvmm-core/storage';
 import type { SettingsFile } from '@drvs/input';
 import { type ApiAddress, apiAddress } from '../channel/api-address.js';
 import { type AgentConfig, configOf, type GivenSettings, readSettingsFile } from '../config.js';
-import { type Credential, readCredential, writeCredential } from '../data-folder.js';
+import { type Credential, readCredential, readKinds, writeCredential } from '../data-folder.js';
 import { discoverHost, offeredShare } from '../inventory/discover.js';
 import { diskBytes } from '../supervisor/drvm-store.js';
 import { AGENT_VERSION } from '../version.js';
@@ -20,7 +20,8 @@ import { agentUnit } from './agent-unit.js';
 import { enrol, enrolmentStatus, reasonOf } from './enrol.js';
 import { addressTowards, requireOwnAddress } from './own-address.js';
 
-const CONNECTED_WITHIN_MS = 120_000;
+/** An agent tries its programs before it connects. */
+const CONNECTED_WITHIN_MS = 300_000;
 const POLL_MS = 500;
 const FINISH_HINT = 'Its credential is saved: correct the cause, and run the same command again.';
 
@@ -69,10 +70,11 @@ export async function joinCluster(given: GivenSettings, environment: NodeJS.Proc
   await agentUnit.enableAndStart(isChanged, FINISH_HINT);
   await untilConnected(api, credential);
   const { nodeName, host, ports } = config;
-  return (
-    `${nodeName} ${isMember ? 'is already a node of' : 'has joined'} ${api.url}\n` +
-    `Other nodes reach it at ${host}, ports ${ports.first}-${ports.last} (TCP and UDP). Its settings are in ${file.path}.`
-  );
+  return [
+    `${nodeName} ${isMember ? 'is already a node of' : 'has joined'} ${api.url}`,
+    `Other nodes reach it at ${host}, ports ${ports.first}-${ports.last} (TCP and UDP). Its settings are in ${file.path}.`,
+    ...readKinds(data).map((each) => `${each.kind}: ${describeKind(each)}`),
+  ].join('\n');
 }
 
 const nearestExisting = (path: string): string => (existsSync(path) ? path : nearestExisting(dirname(path)));

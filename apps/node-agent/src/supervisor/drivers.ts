@@ -18,7 +18,9 @@ export class Drivers {
   readonly #hosts = new Map<string, DvosHost>();
   readonly #refreshes = new SerialQueue();
 
-  constructor(node: NodeResources) {
+  #proving: Promise<void> | undefined;
+
+  constructor(private readonly node: NodeResources) {
     for (const [kind, driver] of Object.entries(DVOS_DRIVERS)) {
       if (driver.createHost) this.#hosts.set(kind, driver.createHost(node));
     }
@@ -32,6 +34,19 @@ export class Drivers {
       notes: [...found.values()].flatMap(({ notes }) => notes),
       cpu: Object.assign({}, ...[...found.values()].map(({ cpu }) => cpu)),
     };
+  }
+
+  /** Joins a run that is still going on. */
+  prove(): Promise<void> {
+    this.#proving ??= Promise.allSettled([...this.#hosts.values()].map((host) => host.prove())).then(
+      (results) => {
+        this.#proving = undefined;
+        for (const result of results)
+          if (result.status === 'rejected') this.node.log.warn({ err: result.reason }, 'trial failed');
+        this.node.onFingerprintChange();
+      },
+    );
+    return this.#proving;
   }
 
   /** @returns a problem if a kind has one, and nothing if no kind has such a check */

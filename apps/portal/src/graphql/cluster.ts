@@ -119,6 +119,11 @@ export const NodeQuery = graphql(`
   query NodeDetail($name: String!) {
     node(name: $name) {
       ...ClusterFields
+      kinds {
+        kind
+        isOffered
+        notes
+      }
       labels {
         key
         value

@@ -21,6 +21,7 @@ export const Finding = z.object({
     'backups',
     'images',
     'pool-capacity',
+    'cpus',
     'moves',
   ]),
   subject: z.string().describe("A node's name, or `cluster`"),

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { NodeKind } from '../node-kinds.js';
 import { Device, NetworkInterface, NodeInventory } from '../resources.js';
 import { AllocationView } from './allocations.js';
 import { Amounts, Timestamp } from './common.js';
@@ -32,6 +33,7 @@ export const NodeDetailView = NodeView.extend({
   interfaces: z.array(NetworkInterface),
   devices: z.array(Device),
   traits: z.array(z.string()),
+  kinds: z.array(NodeKind).optional().describe('Empty for a tenant'),
   enforcement: NodeInventory.shape.enforcement,
   allocations: z.array(AllocationView),
   ports: z.array(z.object({ port: z.int(), drvm: z.string() })).describe('Published ports, open or closed'),

@@ -14,6 +14,8 @@ import { type VersionedProgram } from '../host/program-versions.js';
 export interface DvosHost {
   /** Called often, so it runs and fetches nothing. The notes give obstacles and remedies to `drvs node show` and `drvs doctor`. */
   fingerprint(): { isUsable: boolean; notes: string[]; cpu?: Partial<CpuProfile> };
+  /** Runs the programs and trials that `fingerprint` reports. Called at the start and then regularly, so it repeats nothing that has passed. */
+  prove(): Promise<void>;
   /** For `drvs doctor`, within 10 s: whether its guests can be saved and restored here. Nothing if they cannot run here. */
   checkMigration?(): Promise<Verdict | undefined>;
   /** The programs that `drvs doctor` lists and `drvs node refresh` updates. */

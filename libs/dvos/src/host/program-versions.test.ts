@@ -1,4 +1,12 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
@@ -9,7 +17,10 @@ let root: string;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'drvs-programs-'));
 });
-afterEach(() => rmSync(root, { recursive: true }));
+afterEach(() => {
+  delete process.env.DRVS_PACKAGED_PROGRAMS;
+  rmSync(root, { recursive: true });
+});
 
 function install(folder, version) {
   mkdirSync(folder);
@@ -74,4 +85,25 @@ test('a refresh takes an untested version on request', async () => {
 test('the folder of an interrupted refresh is not used', () => {
   install(join(root, 'tool.r5'), '9.0');
   expect(currentGeneration(join(root, 'tool'))).toBe(join(root, 'tool'));
+});
+
+test('a node runs the copy of its last package or refresh, whichever is later', async () => {
+  const tool = fetched('7.2', '9.0');
+  const packaged = join(root, 'packaged/tool');
+  const upgrade = (version: string, builtAt: Date): void => {
+    rmSync(packaged, { recursive: true, force: true });
+    install(packaged, version);
+    writeFileSync(join(packaged, '.complete'), '');
+    utimesSync(join(packaged, '.complete'), builtAt, builtAt);
+  };
+  const running = async (): Promise<string> => readFileSync((await tool.find()).path, 'utf8');
+  mkdirSync(join(root, 'packaged'));
+  process.env.DRVS_PACKAGED_PROGRAMS = join(root, 'packaged');
+
+  upgrade('8.0', new Date(Date.now() - 60_000));
+  expect(await running()).toContain('8.0');
+  expect(await refreshPrograms([tool], false)).toEqual(['tool was updated from 8.0 to 9.0']);
+  expect(await running()).toContain('9.0');
+  upgrade('10.0', new Date(Date.now() + 60_000));
+  expect(await running()).toContain('10.0');
 });

@@ -14,7 +14,8 @@ import {
   searched,
 } from '@drvs/drvmm-core/host';
 import { currentGeneration, packagedCopyOf } from './program-generations.js';
-import { TESTED_VERSIONS } from './tested-versions.js';
+import { readText } from './sysfs.js';
+import { compareVersions, TESTED_VERSIONS } from './tested-versions.js';
 
 interface Source {
   /** The package of conda-forge. */
@@ -25,9 +26,20 @@ interface Source {
   debian?: string;
   /** The package that has the program in other releases. */
   otherDebian?: string;
-  /** Rejects a build that is too old. */
+  /** The releases of Debian and Ubuntu whose package is too old. */
+  tooOldIn?: readonly string[];
+  minVersion?: string;
+  /** Rejects a build that lacks a feature. */
   isUsable?(path: string): Promise<boolean>;
+  /** For a node that has no usable one, unless it is to install `debian`. */
+  remedy?: string;
 }
+
+const QEMU = {
+  minVersion: TESTED_VERSIONS.qemu.from,
+  tooOldIn: ['bullseye', 'focal', 'jammy'],
+  remedy: 'Install QEMU 7.2 or later (on Debian: qemu-system-x86 and qemu-utils).',
+};
 
 const SOURCES = {
   // Time namespaces came with runc 1.2.
@@ -35,11 +47,16 @@ const SOURCES = {
     conda: 'runc',
     condaUpTo: TESTED_VERSIONS.runc.to,
     debian: 'runc',
+    tooOldIn: ['bullseye', 'bookworm', 'trixie'],
+    minVersion: '1.2',
+    remedy:
+      'Install the package drvs-agent, which has one, or runc 1.2 or later, or micromamba to fetch it with.',
     isUsable: async (path) => (await execute(path, ['features'])).includes('"time"'),
   },
   // drvs-init is linked statically.
   cc: {
     conda: 'gcc',
+    remedy: 'Install a C compiler with the static C library (on Debian: gcc and libc6-dev).',
     isUsable: async (path) => (await execute(path, ['-print-file-name=libc.a'])).startsWith('/'),
   },
   ip: { debian: 'iproute2' },
@@ -68,16 +85,18 @@ const SOURCES = {
   nft: { debian: 'nftables' },
   // conda-forge's is built with an outdated libslirp.
   slirp4netns: { debian: 'slirp4netns' },
-  'qemu-system-x86_64': { debian: 'qemu-system-x86' },
-  'qemu-storage-daemon': { debian: 'qemu-utils', otherDebian: 'qemu-system-common' },
-  'qemu-img': { debian: 'qemu-utils' },
+  'qemu-system-x86_64': { ...QEMU, debian: 'qemu-system-x86' },
+  'qemu-storage-daemon': { ...QEMU, debian: 'qemu-utils', otherDebian: 'qemu-system-common' },
+  'qemu-img': { ...QEMU, debian: 'qemu-utils' },
   mmdebstrap: { debian: 'mmdebstrap' },
 } satisfies Record<string, Source>;
 export type ProgramName = keyof typeof SOURCES;
 
+export const sourceOf = (name: ProgramName): Source => SOURCES[name];
+
 const SYSTEM_FOLDERS = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
 const DEFAULT_TIMEOUT_MS = 120_000;
-const VERSION_TIMEOUT_MS = 10_000;
+const VERSION_TIMEOUT_MS = 25_000;
 const MAX_ERROR_CHARACTERS = 4_000;
 
 /** By name and generation, so that a refresh takes effect in every agent of the host. */
@@ -96,14 +115,12 @@ export function program(name: ProgramName): Promise<string> {
   return path;
 }
 
-/** Whether `program` has a chance. Runs and fetches nothing. */
-export function isObtainable(name: ProgramName): boolean {
-  const { conda, debian }: Source = SOURCES[name];
-  return (
-    candidates(name).length > 0 ||
-    (conda !== undefined && commandOf('micromamba', 'mamba', 'conda') !== undefined) ||
-    (debian !== undefined && commandOf('apt-get') !== undefined)
-  );
+/** Whether a package manager of the host should have a usable one. Runs and fetches nothing. */
+export function isFetchable(name: ProgramName): boolean {
+  const { conda, debian, tooOldIn = [] }: Source = SOURCES[name];
+  if (conda !== undefined && commandOf('micromamba', 'mamba', 'conda') !== undefined) return true;
+  const release = /^VERSION_CODENAME="?(\w+)/m.exec(readText('/etc/os-release') ?? '')?.[1] ?? '';
+  return debian !== undefined && commandOf('apt-get') !== undefined && !tooOldIn.includes(release);
 }
 
 /** The micromamba in PATH, or else that of the agent's package. */
@@ -141,7 +158,8 @@ export interface InstalledProgram {
 /** What `program` would return, without fetching anything. */
 export async function installedProgram(name: ProgramName): Promise<InstalledProgram | undefined> {
   const { conda }: Source = SOURCES[name];
-  const path = (await find(name)) ?? candidates(name).find((each) => each.startsWith(programsFolder()));
+  const path =
+    (await usableProgram(name)) ?? candidates(name).find((each) => each.startsWith(programsFolder()));
   if (path === undefined) return undefined;
   const debian = debianPackages(name).find((each) => path.startsWith(debianBase(each)));
   const isDebian = debian !== undefined;
@@ -162,7 +180,8 @@ export async function installedProgram(name: ProgramName): Promise<InstalledProg
   return { path, fetched: { base: isDebian ? debianBase(debian) : condaBase(conda!), fetchInto } };
 }
 
-function candidates(name: ProgramName): string[] {
+/** The copies that the node has, in the order of preference. */
+export function candidates(name: ProgramName): string[] {
   const { conda }: Source = SOURCES[name];
   const folders = [...searched(), ...SYSTEM_FOLDERS].filter((folder) => folder.startsWith('/'));
   if (conda && isComplete(condaFolder(conda))) folders.push(join(condaFolder(conda), 'bin'));
@@ -170,11 +189,12 @@ function candidates(name: ProgramName): string[] {
   return [...new Set(folders)].map((folder) => join(folder, name)).filter((path) => existsSync(path));
 }
 
-async function find(name: ProgramName): Promise<string | undefined> {
-  const { isUsable }: Source = SOURCES[name];
-  for (const path of candidates(name)) {
-    if (isUsable === undefined || (await isUsable(path).catch(() => false))) return path;
-  }
+/** The first copy that is recent enough. Fetches nothing. */
+export async function usableProgram(name: ProgramName): Promise<string | undefined> {
+  const { isUsable, minVersion }: Source = SOURCES[name];
+  const suits = async (path: string): Promise<boolean> =>
+    isUsable?.(path) ?? (minVersion === undefined || compareVersions(await versionOf(path), minVersion) >= 0);
+  for (const path of candidates(name)) if (await suits(path).catch(() => false)) return path;
   return undefined;
 }
 
@@ -188,7 +208,7 @@ async function findOrFetch(name: ProgramName): Promise<string> {
   const reasons: string[] = [];
   for (const fetch of fetches) {
     await fetch().catch((error: unknown) => reasons.push(reasonOf(error)));
-    const path = await find(name);
+    const path = await usableProgram(name);
     if (path !== undefined) return path;
   }
   throw new DrvsError(

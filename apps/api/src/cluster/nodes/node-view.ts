@@ -1,5 +1,6 @@
 import {
   type AllocationView,
+  kindsOf,
   NO_RESOURCES,
   NODE_DOWN_AFTER_MS,
   type NodeDetailView,
@@ -190,6 +191,7 @@ export function nodeDetailViewOf(row: NodeRow, actor: Actor, now = Date.now()): 
     interfaces: found?.interfaces ?? [],
     devices: found?.devices ?? [],
     traits: seesWholeCluster(actor) ? traitsOf(row) : [],
+    kinds: found ? kindsOf(traitsOf(row), found.enforcement.notes) : [],
     enforcement: inventory.success
       ? inventory.data.enforcement
       : {

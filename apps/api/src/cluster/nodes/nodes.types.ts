@@ -38,10 +38,17 @@ export const Node = objectType(
       slices: z.array(Slice.schema),
       interfaces: z.array(NetworkInterface),
       devices: z.array(Device),
+      kinds: NodeDetailView.shape.kinds,
       ports: NodeDetailView.shape.ports.optional(),
     })
     .describe('A node; a tenant sees only its own share of it'),
-  { labels: 'Label', interfaces: 'NetworkInterface', devices: 'Device', ports: 'NodePort' },
+  {
+    labels: 'Label',
+    interfaces: 'NetworkInterface',
+    devices: 'Device',
+    kinds: 'NodeKind',
+    ports: 'NodePort',
+  },
 );
 export type Node = InstanceType<typeof Node>;
 

@@ -10,6 +10,7 @@ import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { checkCourseAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
+import { checkCpus } from './cpu-check.js';
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
 import { MoveCheck } from './move-check.js';
@@ -61,6 +62,12 @@ export class DiagnosisService {
         'pool-capacity': await checkPoolCapacity(tx),
         images: await checkImages(tx, this.links),
       }),
+      ...checkCpus(
+        await tx.node.findMany({
+          select: { name: true, foundTraits: true, inventory: true },
+          orderBy: { name: 'asc' },
+        }),
+      ).flatMap((cpus) => findingsOf('cluster', { cpus })),
       ...(await this.#ofNodes()),
       ...(moveIn === undefined ? [] : await this.moves.run(actor, moveIn)),
     ];

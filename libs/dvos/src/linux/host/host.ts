@@ -7,6 +7,8 @@ import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import { hostMounts } from '../../host/mount-table.js';
 import type { NodeResources } from '../../host/node-resources.js';
+import { ProgramChecks, STILL_TRYING } from '../../host/program-checks.js';
+import { packagedPrograms } from '../../host/program-generations.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { OfflineFiles } from '../../supervisor/files/offline-files.js';
@@ -16,6 +18,7 @@ import { missingSupport } from '../../supervisor/host/support.js';
 import { diagnoseCriu } from './checkpoint/criu-support.js';
 import { build } from './image-build.js';
 import { type LinuxNode, linuxNode } from './node.js';
+import { tryCheckpoint, tryContainer } from './node-trial.js';
 import { LinuxSlice } from './slice.js';
 
 export class LinuxHost implements DvosHost {
@@ -27,22 +30,45 @@ export class LinuxHost implements DvosHost {
   #offlineFiles: OfflineFiles | undefined;
   readonly #slices = new Map<string, LinuxSlice>();
 
+  readonly #programChecks = new ProgramChecks(['runc', 'cc', 'ip', 'nft']);
+  /** Only an agent from the package has the programs for a trial before its first DRVM. */
+  #trial: 'pending' | 'passed' | { obstacle: string } = packagedPrograms() ? 'pending' : 'passed';
+
   constructor(node: NodeResources) {
     this.#node = linuxNode(node);
   }
 
   fingerprint(): { isUsable: boolean; notes: string[] } {
-    const { hierarchies, pool, criu } = this.#node;
-    const obstacles = [...missingSupport(hierarchies, this.#node), ...pool.notes];
+    const obstacles = this.#obstacles();
+    if (typeof this.#trial === 'object') obstacles.push(this.#trial.obstacle);
+    // Slices that outlived a former agent are proof enough meanwhile.
+    const isPending = this.#programChecks.isPending || this.#trial === 'pending';
+    if (obstacles.length === 0 && isPending && this.list().length === 0) obstacles.push(STILL_TRYING);
     // The API finds obstacles by this prefix.
     const notes = obstacles.map((obstacle) => `linux: ${obstacle}`);
-    return { isUsable: obstacles.length === 0, notes: [...notes, ...criu.notes] };
+    return { isUsable: obstacles.length === 0, notes: [...notes, ...this.#node.criu.notes] };
+  }
+
+  async prove(): Promise<void> {
+    if (process.getuid?.() !== 0) return;
+    await this.#programChecks.run();
+    if (this.#trial === 'passed' || this.#obstacles().length > 0) return;
+    const obstacle = await tryContainer(this.#node);
+    this.#trial = obstacle === undefined ? 'passed' : { obstacle };
+    this.#node.onFingerprintChange();
+    if (obstacle === undefined) await tryCheckpoint(this.#node);
+    if (this.list().length === 0) this.#node.hierarchies.prune();
+  }
+
+  #obstacles(): string[] {
+    const { hierarchies, pool } = this.#node;
+    return [...missingSupport(hierarchies, this.#node), ...pool.notes, ...this.#programChecks.obstacles];
   }
 
   async checkMigration(): Promise<Verdict | undefined> {
     if (!this.fingerprint().isUsable) return undefined;
     const slice = [...this.#slices.values()].find(({ resources }) => resources.incarnation !== undefined);
-    return diagnoseCriu(slice?.requireCriu());
+    return diagnoseCriu(slice?.requireCriu(), this.#node.criu);
   }
 
   async admit({ linux }: ContainerSpec, signal: AbortSignal): Promise<void> {

@@ -117,4 +117,16 @@ describeAsRoot('as root', () => {
     );
     expect(missing).not.toContain('/usr2');
   });
+
+  test.each([
+    ['4.18.0-553.el8_10.x86_64', true],
+    ['5.10.0-32-amd64', true],
+    ['5.12.0', false],
+    ['5.14.0-503.el9.x86_64', false],
+    ['6.1.0-25-amd64', false],
+  ])('the kernel %s is too old: %s', (kernel, isTooOld) => {
+    const node = { privileges: { namespaces: [], canGiveUpPrivileges: true }, privateFolders: [] };
+    const missing = missingSupport(new Hierarchies(new CgroupTree([])), node, kernel);
+    expect(missing.join().includes(`the kernel ${kernel} is too old`)).toBe(isTooOld);
+  });
 });

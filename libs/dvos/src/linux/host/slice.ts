@@ -98,8 +98,9 @@ export class LinuxSlice implements HostSlice {
     void this.node.pool.setLimit(poolClaimOf(spec));
   }
 
-  /** Tries CRIU in this slice, unless the node has already. @throws DrvsError */
+  /** Tries CRIU in this slice, unless another slice has already. @throws DrvsError */
   async requireCriu(): Promise<void> {
+    this.node.criu.forgetTryOut();
     await this.#checkpointHost.runtime();
   }
 

@@ -1,20 +1,21 @@
 import { existsSync } from 'node:fs';
+import { release } from 'node:os';
 import { hostUidOf, LINUX_UIDS_PER_DRVM, MAX_LINUX_DRVMS } from '@drvs/contracts';
 import type { Hierarchies } from '../../host/cgroups/hierarchies.js';
 import type { Privileges } from '../../host/privileges.js';
-import { packagedPrograms } from '../../host/program-generations.js';
-import { isObtainable } from '../../host/programs.js';
 import { readText } from '../../host/sysfs.js';
+import { compareVersions } from '../../host/tested-versions.js';
 
 /** Links into /usr on most hosts. */
 export const PROGRAM_FOLDERS = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
 const NAMESPACES = ['user', 'pid', 'mnt', 'ipc', 'uts', 'net', 'time'];
-const PROGRAMS = ['runc', 'cc', 'ip', 'nft'] as const;
+const MIN_KERNEL = '5.12';
 
 /** What keeps this host from running `linux` DRVMs, each with its remedy. Runs and fetches nothing. */
 export function missingSupport(
   hierarchies: Hierarchies,
   { privileges, privateFolders }: { privileges: Privileges; privateFolders: readonly string[] },
+  kernel = release(),
 ): string[] {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) {
     return ['the agent does not run as root. Run it as root on a Linux host.'];
@@ -32,6 +33,12 @@ export function missingSupport(
   } else if (hierarchies.scope === null) {
     missing.push("the agent's cgroups have different paths in each hierarchy. Make their roots writable.");
   }
+  // Enterprise Linux 8 has time namespaces, but only a part of what CRIU needs of them.
+  if (compareVersions(kernel, MIN_KERNEL) < 0) {
+    missing.push(
+      `the kernel ${kernel} is too old, even with backports. Use Linux 5.12 or later, as Debian 12 and Enterprise Linux 9 have.`,
+    );
+  }
   const namespaces = NAMESPACES.filter(
     (name) =>
       !existsSync(`/proc/self/ns/${name}`) || readText(`/proc/sys/user/max_${name}_namespaces`) === '0',
@@ -43,11 +50,6 @@ export function missingSupport(
   }
   if (!/^Seccomp:/m.test(readText('/proc/self/status') ?? '')) {
     missing.push('the kernel has no seccomp. Use one that is built with CONFIG_SECCOMP_FILTER.');
-  }
-  for (const name of PROGRAMS.filter(
-    (each) => !isObtainable(each) && !(each === 'cc' && packagedPrograms()),
-  )) {
-    missing.push(`${name} is missing, and no package manager can fetch it. Install it.`);
   }
   for (const path of privateFolders) {
     const shared = PROGRAM_FOLDERS.find((folder) => path.startsWith(`${folder}/`));

@@ -6,7 +6,8 @@ import type { ContainerSpec } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import { cpuFlags, cpuVendor } from '../../host/cpu.js';
 import type { NodeResources } from '../../host/node-resources.js';
-import { installedProgram, isObtainable } from '../../host/programs.js';
+import { ProgramChecks, STILL_TRYING } from '../../host/program-checks.js';
+import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { missingSupport } from '../../supervisor/host/support.js';
 import { offeredFlags } from '../qemu/cpu-model.js';
@@ -26,6 +27,7 @@ export class VmHost implements DvosHost {
     refresh: async () => refreshDefaultImage(await this.node.pool.imagesFolder()),
   };
   readonly callFiles: DvosHost['callFiles'] = (...request) => this.#disks.call(...request);
+  readonly #programChecks = new ProgramChecks(['cc', 'ip', 'nft', ...QEMU_PROGRAMS]);
   readonly #disks: PoolDisks;
   readonly #folder: string;
   readonly #slices = new Map<string, VmHostSlice>();
@@ -35,18 +37,19 @@ export class VmHost implements DvosHost {
     this.#folder = join('/run/drvs-vm', node.scope);
   }
 
-  /** It needs what `linux` needs, whose notes give the remedies. */
   fingerprint(): ReturnType<DvosHost['fingerprint']> {
     const { hierarchies, pool } = this.node;
-    if ([...missingSupport(hierarchies, this.node), ...pool.notes].length > 0)
-      return { isUsable: false, notes: [] };
-    const notes = QEMU_PROGRAMS.filter((name) => !isObtainable(name)).map(
-      (name) => `vm: ${name} is missing. Install QEMU 7.2 or later.`,
-    );
-    if (notes.length > 0 && existsSync('/usr/libexec/qemu-kvm'))
-      notes.push(
-        "vm: Red Hat's qemu-kvm is not used, because it shares no machine type with other builds of QEMU.",
+    const { obstacles: lacking, isPending } = this.#programChecks;
+    const general = [...missingSupport(hierarchies, this.node), ...pool.notes];
+    const obstacles = [...general, ...lacking];
+    if (process.arch !== 'x64') obstacles.push('guests run only on x86-64 nodes.');
+    if (lacking.some((obstacle) => obstacle.includes('qemu')) && existsSync('/usr/libexec/qemu-kvm'))
+      obstacles.push(
+        "Red Hat's qemu-kvm is not used, because it shares no machine type with other builds of QEMU.",
       );
+    if (obstacles.length === 0 && isPending && this.list().length === 0) obstacles.push(STILL_TRYING);
+    const notes = obstacles.map((obstacle) => `vm: ${obstacle}`);
+    if (general.length > 0) return { isUsable: false, notes };
     const vendor = cpuVendor();
     return {
       isUsable: notes.length === 0,
@@ -60,6 +63,10 @@ export class VmHost implements DvosHost {
         },
       },
     };
+  }
+
+  async prove(): Promise<void> {
+    if (process.getuid?.() === 0 && process.arch === 'x64') await this.#programChecks.run();
   }
 
   async admit({ linux }: ContainerSpec): Promise<void> {

@@ -1,36 +1,31 @@
 /** What checkpoints need of their slice: its containers, network and limits. */
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { msg, type TaskIdentity, type TaskProfile } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
-import { program } from '../../../host/programs.js';
 import { requireSiteFolder } from '../../../host/site-folders.js';
-import { makeFolder, replaceJson } from '../../../supervisor/host/slice-folder.js';
+import { replaceJson } from '../../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../../supervisor/host/spec.js';
 import type { CpuBoost } from '../cpu-boost.js';
-import { type Bind, ociSpec } from '../oci-spec.js';
-import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
 import { ScratchDisks } from '../scratch-disks.js';
 import { drvmGidIn, idsOf } from '../site-accounts.js';
 import type { SliceResources } from '../slice-resources.js';
 import type { SiteAccess, SliceTasks } from '../slice-tasks.js';
 import type { Task } from '../task.js';
-import { type CheckpointFolder, type Runtime, STEPS } from './checkpoint-folder.js';
+import { type CheckpointFolder, type Runtime } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
 import { type Home } from './home-commands.js';
 import { pinnedError } from './obstacles.js';
+import { runProbe, runtimeOf } from './probe.js';
 import { restoreAffinity } from './thread-affinity.js';
 import { Trials } from './trials.js';
 import { vforkObstacle } from './vfork.js';
 
 const MIB = 1_048_576;
-/** On a busy node the probe may take longer than this, so only a silence of CRIU's logs ends it. */
-const PROBE_SILENCE_MS = 120_000;
-const PROBE_CHECK_MS = 5_000;
 
 export class CheckpointHost {
   readonly store: CheckpointStore;
@@ -265,78 +260,21 @@ export class CheckpointHost {
     });
   }
 
-  async #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
-    return {
-      // A restore briefly mounts a task's folders in the root that all tasks share, which would disturb another one.
-      // Where the host's mounts are shared, as under systemd, CRIU cannot restore from private copies of them.
-      runc: [
-        'unshare',
-        '--mount',
-        '--propagation=slave',
-        await program('runc'),
-        '--root',
-        this.slice.folder.runc,
-      ],
-      dumpOptions: await runcDumpOptions(),
-      environment,
-      poolFolder: this.poolFolder,
-    };
+  #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
+    return runtimeOf(this.slice.folder.runc, environment, this.poolFolder);
   }
 
-  /** Saves and restores an idle init, in a container like a task's. Its directory is `/home`, which only its user can open. */
   async #probe(environment: CriuEnvironment): Promise<void> {
-    const { folder, node, drvmId } = this.slice;
-    const [id, group] = ['probe', ['drvms', drvmId, 'probe']];
-    const bundle = join(folder.path, 'probe');
-    const kill = (): void => {
-      if (this.store.ids.includes(id)) for (const step of STEPS) this.store.folder(id).kill(step);
+    const { slice, store, poolFolder } = this;
+    const site = {
+      folder: slice.folder,
+      hierarchies: slice.node.hierarchies,
+      group: slice.groupPath(),
+      store,
+      firstUid: hostUid(slice.spec, 0),
+      poolFolder,
+      binds: async () => (await slice.ensure()).binds,
     };
-    // Also what an agent that crashed during its probe has left.
-    const clean = async (): Promise<void> => {
-      kill();
-      await this.store.remove(id);
-      await node.hierarchies.remove(...group);
-      await removeRuncState(folder.runc, 'probe');
-      rmSync(bundle, { recursive: true, force: true });
-    };
-    await clean();
-    const beganAtMs = Date.now();
-    const timer = setInterval(() => {
-      const writtenAtMs = this.store.ids.includes(id) ? this.store.folder(id).writtenAtMs : 0;
-      if (Date.now() - Math.max(beganAtMs, writtenAtMs) >= PROBE_SILENCE_MS) kill();
-    }, PROBE_CHECK_MS);
-    try {
-      this.#writeProbe(bundle, node.hierarchies.pathOf(...group), (await this.slice.ensure()).binds);
-      const files = { root: folder.runc, log: join(bundle, 'runc.log') };
-      await runc(files, ['run', '--detach', '--no-new-keyring', '--bundle', bundle, 'probe']);
-      const [runtime, checkpoint] = [await this.#runtimeWith(environment), this.store.create(id, MIB)];
-      await checkpoint.dump(runtime, 'probe', false);
-      if (checkpoint.stoppedAtMs === 0)
-        throw new Error('it is too old for the plugin that keeps waits going');
-      await checkpoint.release('dump');
-      await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
-      await checkpoint.release('restore');
-    } finally {
-      clearInterval(timer);
-      await clean();
-    }
-  }
-
-  #writeProbe(bundle: string, cgroupsPath: string, taskBinds: readonly Bind[]): void {
-    const [root, firstUid] = [join(bundle, 'root'), hostUid(this.slice.spec, 0)];
-    makeFolder(bundle, 0o711);
-    makeFolder(root, 0o755, firstUid);
-    // The init is not a copy, as /run may be mounted `noexec`.
-    const binds = taskBinds.filter(({ destination }) => ['/.drvs/bin', '/home'].includes(destination));
-    const container = {
-      root,
-      hostname: 'probe',
-      args: ['/.drvs/bin/drvs-init'],
-      env: [],
-      cwd: '/home',
-      binds,
-    };
-    const config = ociSpec({ ...container, firstUid, cgroupsPath, memoryBytes: 16 * MIB });
-    writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
+    await runProbe(site, environment);
   }
 }

@@ -2,11 +2,19 @@
 
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { chmod, mkdir, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { fromDebian, installOnce, isComplete, programsFolder, searched } from '@drvs/drvmm-core/host';
+import {
+  fromDebian,
+  installedPackages,
+  installOnce,
+  isComplete,
+  programsFolder,
+  searched,
+} from '@drvs/drvmm-core/host';
 import { currentGeneration } from '../../../host/program-generations.js';
 import { program } from '../../../host/programs.js';
+import { describeRange, TESTED_VERSIONS } from '../../../host/tested-versions.js';
 import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 
 /** Debian 12 and 13 have releases of CRIU that fail on recent kernels. */
@@ -87,10 +95,24 @@ export function criuCommand(root: string): [string, ...string[]] {
 
 /** @returns the path of a script that starts it */
 export async function fetchCriu(root = fetchedFolder()): Promise<string> {
+  const isFirstFetch = root === criuBase() && !isComplete(root);
   await downloadCriu(root);
+  if (isFirstFetch) await requireKnownRelease(root);
   const [loader, option, libraries, path] = criuCommand(root);
   const criu = `exec '${loader}' ${option} '${libraries}' '${path}' "$@"`;
   return join(await installScripts({ criu }), 'criu');
+}
+
+/**
+ * The suite has only its latest CRIU. Our plugin and preloaded library depend on its internals, so the probe may vouch for a
+ * later minor release, but not for another major one. `drvs node refresh` and the package's build check their own copies.
+ */
+async function requireKnownRelease(root: string): Promise<void> {
+  const version = /^criu_(?:\d+%3a)?(\d[\d.]*)/m.exec((await installedPackages(root)) ?? '')?.[1];
+  const { criu: tested } = TESTED_VERSIONS;
+  if (version === undefined || Number.parseInt(version, 10) === Number.parseInt(tested.to, 10)) return;
+  await rm(root, { recursive: true, force: true });
+  throw new Error(`the mirror has CRIU ${version}, and DRVS is tested with ${describeRange(tested)}`);
 }
 
 export async function environmentOf(criu: string): Promise<CriuEnvironment> {

@@ -2,7 +2,7 @@
 import { DrvsError, msg, type Verdict, verdictOf } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { isComplete, reasonOf } from '@drvs/drvmm-core/host';
-import { currentGeneration, generationsOf } from '../../../host/program-generations.js';
+import { currentGeneration, generationsOf, packagedCopyOf } from '../../../host/program-generations.js';
 import { type InstalledProgram } from '../../../host/programs.js';
 import {
   type CriuEnvironment,
@@ -21,8 +21,11 @@ const REMEDY = msg`Install CRIU 4.2 or later on the node, or copy it from \`drvs
 type Probe = (environment: CriuEnvironment) => Promise<void>;
 
 /** @param trial a slice's call of `CriuSupport.require`; there is none on a node without a running slice */
-export async function diagnoseCriu(trial: Promise<void> | undefined): Promise<Verdict> {
+export async function diagnoseCriu(trial: Promise<void> | undefined, support: CriuSupport): Promise<Verdict> {
   if (trial === undefined) {
+    const { failure } = support;
+    if (failure) return verdictOf('failed', msg`the node cannot save or restore tasks (${failure})`, REMEDY);
+    if (support.hasPassed) return verdictOf('ok', msg`a process was saved and restored`);
     return hasCriu()
       ? verdictOf('ok', msg`it has CRIU, which is tried once a linux DRVM runs there`)
       : verdictOf('warning', msg`it has no CRIU yet, and needs a Debian mirror to fetch it`, REMEDY);
@@ -42,6 +45,7 @@ export async function diagnoseCriu(trial: Promise<void> | undefined): Promise<Ve
 
 export class CriuSupport {
   #found: Promise<CriuEnvironment> | undefined;
+  #foundOutsidePool: Promise<CriuEnvironment> | undefined;
   /** The newest fetched CRIU at the time of the last search. */
   #generation: string | undefined;
   /** The CRIU that has passed the probe. */
@@ -50,6 +54,15 @@ export class CriuSupport {
 
   /** @param onChange called when `notes` has changed */
   constructor(private readonly onChange: () => void) {}
+
+  /** Why the last probe failed. */
+  get failure(): string | undefined {
+    return this.#failure?.reason;
+  }
+
+  get hasPassed(): boolean {
+    return this.#path !== undefined;
+  }
 
   /** For `drvs node show`. */
   get notes(): string[] {
@@ -75,6 +88,20 @@ export class CriuSupport {
     return this.#found;
   }
 
+  /** With a probe outside the storage pool, before any slice asks. It sets `notes`, and spares the first move the probe. */
+  async tryOut(probe: Probe): Promise<void> {
+    if (this.#found !== undefined) return;
+    this.#foundOutsidePool = this.require(probe, new AbortController().signal);
+    await this.#foundOutsidePool.catch((error: unknown) => {
+      if (this.#failure === undefined) throw error;
+    });
+  }
+
+  /** Makes the next `require` run its own probe, unless a slice has run one. */
+  forgetTryOut(): void {
+    if (this.#found === this.#foundOutsidePool) this.#found = undefined;
+  }
+
   /** The CRIU that has passed the probe. Before the probe, a fetched one counts: it is there because the host's failed. */
   async installed(): Promise<InstalledProgram | undefined> {
     const base = criuBase();
@@ -91,7 +118,7 @@ export class CriuSupport {
     const earlier = generationsOf(criuBase()).slice(1).filter(isComplete);
     const candidates: Record<string, () => Promise<string | undefined>> = {
       "the host's CRIU": async () => hostCriu(),
-      "Debian's CRIU": fetchCriu,
+      [packagedCopyOf(criuBase()) === this.#generation ? "the package's CRIU" : "Debian's CRIU"]: fetchCriu,
       ...Object.fromEntries(earlier.map((folder) => [folder, () => fetchCriu(folder)])),
     };
     for (const [name, find] of Object.entries(candidates)) {

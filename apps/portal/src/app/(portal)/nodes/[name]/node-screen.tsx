@@ -245,6 +245,22 @@ export function NodeScreen({ name }: { name: string }) {
                   : t('never')
               }
             />
+            {detail.kinds?.map(({ kind, isOffered, notes }) => (
+              <Fact
+                key={kind}
+                name={t('drvmsOfKind', { kind })}
+                value={
+                  <>
+                    <div>{t(isOffered ? 'offered' : 'notOffered')}</div>
+                    {notes.map((note) => (
+                      <Text key={note} size="sm" c="dimmed">
+                        {translate(note)}
+                      </Text>
+                    ))}
+                  </>
+                }
+              />
+            ))}
             <Fact
               name={t('isolation')}
               value={
