@@ -15,7 +15,11 @@ const PACKAGES =
 const HOLD = `mkdir upper work root; mount -t overlay -o lowerdir=${ROOT},upperdir=upper,workdir=work overlay root
 mount -t proc proc root/proc; mount --rbind /dev root/dev; mount -t tmpfs tmpfs root/dev/shm; cp -r tls root/; echo ready; cat; exit`;
 
-export async function startServers(resources: AsyncDisposableStack) {
+/** @param options `enter` is a command that runs the servers in the network namespace that has `address` */
+export async function startServers(
+  resources: AsyncDisposableStack,
+  { enter = [], address = '127.0.0.1' } = {},
+) {
   if (!existsSync(ROOT)) {
     rmSync(`${ROOT}.partial`, { recursive: true, force: true });
     await run('mmdebstrap', [
@@ -31,7 +35,7 @@ export async function startServers(resources: AsyncDisposableStack) {
   resources.defer(() => rmSync(folder, { recursive: true }));
   const authority = await siteAuthority();
   mkdirSync(join(folder, 'tls'));
-  const files = { ca: authority.root, ...(await authority.server(10, { isRsa: true })) };
+  const files = { ca: authority.root, ...(await authority.server(10, { isRsa: true, address })) };
   for (const [name, text] of Object.entries(files))
     writeFileSync(join(folder, 'tls', name), text, { mode: 0o600 });
   const holder = spawn('unshare', ['--mount', '--pid', '--fork', '--kill-child', 'sh', '-ec', HOLD], {
@@ -46,8 +50,19 @@ export async function startServers(resources: AsyncDisposableStack) {
   await once(holder.stdout, 'data');
   const namespaces = [`--mount=/proc/${holder.pid}/ns/mnt`, `--pid=/proc/${holder.pid}/ns/pid_for_children`];
   const sh = async (script: string, ...args: string[]): Promise<string> => {
-    const command = [...namespaces, 'chroot', join(folder, 'root'), 'sh', '-c', script, 'sh', ...args];
-    return (await run('nsenter', command, { env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' } })).stdout;
+    const [program, ...command] = [
+      ...enter,
+      'nsenter',
+      ...namespaces,
+      'chroot',
+      join(folder, 'root'),
+      'sh',
+      '-c',
+      script,
+      'sh',
+      ...args,
+    ];
+    return (await run(program, command, { env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' } })).stdout;
   };
   return {
     caCertificate: authority.root,

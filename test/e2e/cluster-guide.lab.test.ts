@@ -32,7 +32,7 @@ const page = (name: string) => parseTaskPage(readFileSync(join(ROOT, 'docs/opera
 
 async function follow({ blocks }: ReturnType<typeof page>[number]): Promise<void> {
   for (const { script, output } of blocks) {
-    const printed = await machines.sh(script);
+    const printed = await machines.sh(`release=0.2.0\n${script}`);
     if (output && !isAsWritten(output.text, printed)) expect(printed).toBe(output.text);
   }
 }
@@ -89,9 +89,16 @@ describeAsRoot('A cluster in network namespaces', () => {
       await machines.stop();
     });
 
-    test.each(page('cluster.md').map((section) => [section.title, section]))('%s', (_, section) =>
+    test.each(page('without-packages.md').map((section) => [section.title, section]))('%s', (_, section) =>
       follow(section),
     );
+
+    test('runs a DRVM over all nodes', async () => {
+      await machines.sh(`drvs tenant create physics
+        drvs drvm create lab --tenant physics --cpu 0.9 --memory 900Mi --disk 3Gi --nodes node1,node2,node3
+        drvs run --node node3 lab /bin/sh -c 'echo hello > /home/greeting'`);
+      expect(await machines.sh('drvs run --node node2 lab /bin/cat /home/greeting')).toBe('hello\n');
+    });
 
     test('serves the portal and the API over TLS from both processes', async () => {
       await machines.sh('drvs authority --pem > authority.crt');
@@ -146,7 +153,7 @@ describeAsRoot('A cluster in network namespaces', () => {
 
       beforeAll(async () => {
         await startMachines({ '0.1.0': await releaseCheckout('0.1.0'), '0.3.0': null });
-        const [script, databases] = page('cluster.md');
+        const [script, databases] = page('without-packages.md');
         await follow(script);
         await follow(databases);
         await writeFile(join(machines.folder, 'desk/data'), data);

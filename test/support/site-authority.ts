@@ -44,8 +44,8 @@ export async function siteAuthority() {
   const intermediate = await issue('Site intermediate', root, ECDSA, [-100, 1_000]);
   return {
     root: root.certificate.toString('pem'),
-    async server(toDays: number, { fromDays = -50, isRsa = false } = {}) {
-      const names = new x509.SubjectAlternativeNameExtension([{ type: 'ip', value: '127.0.0.1' }]);
+    async server(toDays: number, { fromDays = -50, isRsa = false, address = '127.0.0.1' } = {}) {
+      const names = new x509.SubjectAlternativeNameExtension([{ type: 'ip', value: address }]);
       const { keys, certificate } = await issue(
         'drvs',
         intermediate,

@@ -18,15 +18,20 @@ export class Machine {
   #qemu;
   #socket;
   #console;
+  #hasOwnNetwork;
 
-  /** @param networks QEMU's backends. The guest bridges them. */
+  /**
+   * @param networks QEMU's backends. The guest bridges them, unless its system sets up its own network.
+   * @param options `enter` is a command that runs QEMU in a namespace, and `disks` are further raw images
+   */
   constructor(
     folder: string,
     readonly name: string,
     readonly number: number,
     networks: string[],
-    { system = SYSTEM, cpus }: { system?: string; cpus?: number } = {},
+    { system = SYSTEM, cpus, enter = [], disks = [], hasOwnNetwork = false } = {},
   ) {
+    this.#hasOwnNetwork = hasOwnNetwork;
     this.#socket = join(folder, `${name}.agent`);
     this.#console = join(folder, `${name}.log`);
     const args = [
@@ -34,6 +39,7 @@ export class Machine {
         (arg) => arg !== '-no-reboot',
       ),
       ...['-drive', `file=${folder}/disk.img,format=raw,if=virtio,snapshot=on`],
+      ...disks.flatMap((disk) => ['-drive', `file=${disk},format=raw,if=virtio,cache=unsafe`]),
       ...['-serial', `file:${this.#console}`],
       ...networks.flatMap((network, nth) => [
         '-netdev',
@@ -44,7 +50,7 @@ export class Machine {
       ...['-chardev', `socket,id=agent,path=${this.#socket},server=on,wait=off`, '-device', 'virtio-serial'],
       ...['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
     ];
-    this.#qemu = spawn('setpriv', ['--pdeathsig', 'KILL', 'qemu-system-x86_64', ...args], {
+    this.#qemu = spawn('setpriv', ['--pdeathsig', 'KILL', ...enter, 'qemu-system-x86_64', ...args], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
   }
@@ -57,8 +63,11 @@ export class Machine {
     await eventually(`QEMU starts ${this.name}`, async () =>
       listeningPaths(this.#qemu.pid).includes(this.#socket),
     );
-    await this.sh(`systemctl is-system-running --wait || true; echo 127.0.0.1 localhost ${this.name} >/etc/hosts
-      ip link add lan address 52:54:00:01:00:${this.number} up type bridge; ip address add ${this.address}/24 dev lan
+    await this.sh(
+      `systemctl is-system-running --wait || true; echo 127.0.0.1 localhost ${this.name} >/etc/hosts`,
+    );
+    if (this.#hasOwnNetwork) return;
+    await this.sh(`ip link add lan address 52:54:00:01:00:${this.number} up type bridge; ip address add ${this.address}/24 dev lan
       cd /sys/class/net; for port in eth*; do ip link set $port master lan up; done`);
   }
 

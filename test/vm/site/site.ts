@@ -89,7 +89,7 @@ export async function startSite(resources: AsyncDisposableStack, { system, varia
 }
 
 /** The guests' disks are discarded, and with them the cause of a failure. */
-async function keepLogs(nodes) {
+export async function keepLogs(nodes) {
   const folder = join(ROOT, 'test/artifacts/site');
   mkdirSync(folder, { recursive: true });
   const script = 'journalctl -n 10000; find /var/lib/drvs-agent -name container.log -exec cat {} +';

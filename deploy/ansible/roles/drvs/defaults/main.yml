@@ -1,0 +1,36 @@
+# Set these in the inventory.
+
+# The folder with the output of `npm run deb`, on the machine that runs Ansible.
+drvs_packages: "{{ playbook_dir }}/../../dist/debian"
+# Replace installed DRVS packages with those of another version.
+drvs_upgrade: false
+
+# Per host: its IP address within the cluster, if ansible_host is a name or another address.
+drvs_address: "{{ ansible_host | default(inventory_hostname) }}"
+
+# The first department. The final checks run in it.
+drvs_department: general
+
+# Lines of /etc/drvs/server.conf and /etc/drvs/agent.conf, such as {DATABASE_URL: postgresql://…} or {DRVS_SCRATCH: /scratch}.
+# A line that you remove here stays in the file.
+drvs_server_settings: {}
+drvs_agent_settings: {}
+
+# A supra-administrator's API token. The default is the one that the server wrote at its first start.
+drvs_token: ""
+
+# More packages for the nodes. Jobs can use them, and guests need [qemu-system-x86, qemu-utils].
+drvs_node_packages: []
+
+# Where the nodes have the storage pool.
+drvs_pool_mount: /mnt/pool
+# An existing NFS export, as SERVER:/PATH. Without it and without the group drvs_pool_server, you mount the pool yourself.
+drvs_pool_source: ""
+drvs_pool_options: vers=4.2,hard,lookupcache=positive
+# The folder that the host in drvs_pool_server exports.
+drvs_pool_folder: /srv/drvs-pool
+# An empty disk of that host, such as /dev/disk/by-id/…, which gets XFS and is mounted on that folder.
+drvs_pool_device: ""
+
+# The ports are opened wherever firewalld runs. true also installs and starts it.
+drvs_firewalld: false

@@ -1,0 +1,68 @@
+// What the playbook checks before it changes anything. test/vm/playbook.lab.test.ts installs a cluster with it.
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, jest, test } from '@jest/globals';
+import { packagesWith } from '../../scripts/package/deb-contents.mjs';
+import { testWith } from '../support/requirements.js';
+
+jest.setTimeout(60_000);
+
+const cwd = join(import.meta.dirname, '../../deploy/ansible');
+const folder = mkdtempSync(join(tmpdir(), 'drvs-playbook-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function run(program, ...args) {
+  const env = { PATH: process.env.PATH, HOME: folder, LC_ALL: 'C.UTF-8' };
+  // Ansible refuses the non-blocking pipes that Node makes.
+  const script = '"$@" </dev/null >"$HOME/output" 2>&1';
+  const { status } = spawnSync('sh', ['-c', script, 'sh', program, ...args], { cwd, env });
+  return { status, output: readFileSync(join(folder, 'output'), 'utf8').replaceAll(/\s+/g, ' ') };
+}
+
+testWith('ansible')('the playbook passes ansible-lint', () => {
+  expect(run('ansible-lint', '--offline', '--profile', 'production', 'site.yml')).toMatchObject({
+    status: 0,
+  });
+});
+
+testWith('ansible')(
+  'an old kernel, a name for an address and a missing package are named before any change',
+  () => {
+    const python = join(folder, 'old-python');
+    writeFileSync(python, '#!/bin/sh\nexec setarch --uname-2.6 /usr/bin/python3 "$@"\n', { mode: 0o755 });
+    const vars = { ansible_connection: 'local', ansible_become: false, ansible_python_interpreter: python };
+    const children = {
+      drvs_server: { hosts: { head: { drvs_address: '127.0.0.1' } } },
+      drvs_nodes: { hosts: { node1: { drvs_address: 'node1.example.org' } } },
+    };
+    const inventory = join(folder, 'inventory.json');
+    writeFileSync(inventory, JSON.stringify({ all: { vars: { ...vars, drvs_packages: folder }, children } }));
+    const { status, output } = run('ansible-playbook', '-i', inventory, '--tags', 'always', 'site.yml');
+    expect(status).toBe(2);
+    expect(output).toMatch(/node1 runs Linux 2\.6\.\S+, and a node needs 5\.12 or later/);
+    expect(output).toContain('node1 has the address "node1.example.org". Set its drvs_address');
+    expect(output).toMatch(/has 0 packages drvs-server for \w+, which head needs/);
+    expect(output).not.toContain('head runs Linux');
+  },
+);
+
+test('a folder with files is refused as a mount point', () => {
+  const point = join(folder, 'pool');
+  const prepare = () => run('roles/drvs/files/prepare-mount-point.sh', point, 'files:/pool');
+  expect(prepare()).toEqual({ status: 0, output: `${point} is free ` });
+  mkdirSync(join(point, 'drvms'));
+  expect(prepare()).toEqual({
+    status: 1,
+    output: expect.stringContaining('a mount of files:/pool would hide'),
+  });
+});
+
+test("the playbook installs what the agent's package recommends", () => {
+  const { recommends } = packagesWith({ node: '/bin/node', nodeVersion: '24', version: '1' })['drvs-agent'];
+  const [, list] = /drvs_agent_recommends:\s*\[(.*?)\]/s.exec(
+    readFileSync(join(cwd, 'roles/drvs/vars/main.yml'), 'utf8'),
+  );
+  expect(list.split(/,\s*/)).toEqual(recommends.split(', '));
+});
