@@ -16,7 +16,7 @@ import { standaloneNode } from '../../scripts/find-node.mjs';
 import { buildPackages } from '../../scripts/package/deb.mjs';
 
 process.chdir(join(import.meta.dirname, '../..'));
-const [root, image] = ['root', 'disk.img'].map((name) => join('.cache/vm', name));
+const DEFAULT_SYSTEM = '.cache/vm/root';
 const BASE_PACKAGES = [
   ...['linux-image-cloud-amd64', 'systemd-sysv', 'dbus', 'dbus-user-session', 'zstd'],
   ...['libstdc++6', 'libatomic1', 'adduser', 'ca-certificates', 'iproute2', 'procps'],
@@ -72,8 +72,8 @@ export const networkToApi = (apiPort) =>
   `user,restrict=on,guestfwd=tcp:${API_IN_GUEST}-cmd:busybox nc 127.0.0.1 ${apiPort}`;
 
 /** @returns {Promise<string>} an empty folder, which the guest sees as /check */
-export async function prepareGuest() {
-  await installSystem(root, ['postgresql', 'curl', 'jq', 'restic']);
+export async function prepareGuest(root = DEFAULT_SYSTEM, packages = ['postgresql', 'curl', 'jq', 'restic']) {
+  await installSystem(root, packages);
   if (process.argv.includes('--image-only')) process.exit();
   const folder = join(root, 'check');
   rmSync(folder, { recursive: true, force: true });
@@ -89,9 +89,10 @@ export async function addPackages(options) {
 /**
  * Boots the guest and runs a shell script in it.
  * @param {string} script it prints `ALL PASSED` last
- * @param {{ apiPort?: string, signal?: AbortSignal }} [options] the port of 127.0.0.1 that the guest sees at API_IN_GUEST
+ * @param {{ apiPort?: string, signal?: AbortSignal, system?: string }} [options] the port of 127.0.0.1 that the guest sees at API_IN_GUEST
  */
-export async function runInGuest(script, { apiPort, signal } = {}) {
+export async function runInGuest(script, { apiPort, signal, system: root = DEFAULT_SYSTEM } = {}) {
+  const image = `${root}.img`;
   const texts = ['test/vm/guest-functions.sh', script].map((path) => readFileSync(path, 'utf8'));
   writeFileSync(join(root, 'check/check.sh'), texts.join('\n'));
   writeFileSync(join(root, 'etc/systemd/system/check.service'), CHECK_UNIT);
