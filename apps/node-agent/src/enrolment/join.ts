@@ -73,6 +73,7 @@ export async function joinCluster(given: GivenSettings, environment: NodeJS.Proc
   return [
     `${nodeName} ${isMember ? 'is already a node of' : 'has joined'} ${api.url}`,
     `Other nodes reach it at ${host}, ports ${ports.first}-${ports.last} (TCP and UDP). Its settings are in ${file.path}.`,
+    ...(isMember && isChanged ? ['They have changed, so its agent was restarted.'] : []),
     ...readKinds(data).map((each) => `${each.kind}: ${describeKind(each)}`),
   ].join('\n');
 }
