@@ -45,10 +45,13 @@ async function measure(round) {
   const nodes = [`new${round}a`, `new${round}b`];
   const agents = await Promise.all(nodes.map((name, at) => startNode(name, 2 * round + at)));
   try {
-    const offersLinux = async (name) =>
-      (await stack.rest('GET', `/nodes/${name}`).catch(() => undefined))?.traits.includes('dvos:linux');
+    const isReady = async (name) => {
+      // It is unknown until its agent has enrolled.
+      const node = await stack.rest('GET', `/nodes/${name}`).catch(() => undefined);
+      return node?.probation === 'passed' && node.traits.includes('dvos:linux');
+    };
     const joinMs = await timeUntil('the nodes offer linux', JOIN_WITHIN_MS, async () =>
-      (await Promise.all(nodes.map(offersLinux))).every(Boolean),
+      (await Promise.all(nodes.map(isReady))).every(Boolean),
     );
     const size = ['--cpu', '2', '--memory', '1Gi', '--disk', '2Gi', '--nodes', nodes.join()];
     await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
@@ -84,7 +87,7 @@ try {
     wanted: { most: 1.5 },
   });
   report.add({
-    name: 'two agents start, try their programs and offer linux',
+    name: "two new nodes, from their agents' start until they take linux DRVMs",
     unit: 'ms',
     ours: all('joinMs'),
   });
