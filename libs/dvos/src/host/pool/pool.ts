@@ -127,6 +127,10 @@ export class Pool {
     await unlessHung(this.path, this.#poll(), FIRST_CHECK_MS).catch(({ message }) => this.log.warn(message));
   }
 
+  get isConfigured(): boolean {
+    return this.path !== undefined;
+  }
+
   get traits(): string[] {
     const { state } = this.#health;
     return typeof state === 'string' ? [`pool:${state}`] : [];

@@ -39,7 +39,7 @@ export class LinuxHost implements DvosHost {
   }
 
   fingerprint(): { isUsable: boolean; notes: string[] } {
-    const obstacles = this.#obstacles();
+    const obstacles = [...this.#hostObstacles(), ...this.#node.pool.notes];
     if (typeof this.#trial === 'object') obstacles.push(this.#trial.obstacle);
     // Slices that outlived a former agent are proof enough meanwhile.
     const isPending = this.#programChecks.isPending || this.#trial === 'pending';
@@ -52,7 +52,8 @@ export class LinuxHost implements DvosHost {
   async prove(): Promise<void> {
     if (process.getuid?.() !== 0) return;
     await this.#programChecks.run();
-    if (this.#trial === 'passed' || this.#obstacles().length > 0) return;
+    // The trial does not use the pool, which may be slow to respond or be mounted later.
+    if (this.#trial === 'passed' || !this.#node.pool.isConfigured || this.#hostObstacles().length > 0) return;
     const obstacle = await tryContainer(this.#node);
     this.#trial = obstacle === undefined ? 'passed' : { obstacle };
     this.#node.onFingerprintChange();
@@ -60,9 +61,8 @@ export class LinuxHost implements DvosHost {
     if (this.list().length === 0) this.#node.hierarchies.prune();
   }
 
-  #obstacles(): string[] {
-    const { hierarchies, pool } = this.#node;
-    return [...missingSupport(hierarchies, this.#node), ...pool.notes, ...this.#programChecks.obstacles];
+  #hostObstacles(): string[] {
+    return [...missingSupport(this.#node.hierarchies, this.#node), ...this.#programChecks.obstacles];
   }
 
   async checkMigration(): Promise<Verdict | undefined> {
