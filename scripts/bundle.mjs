@@ -65,7 +65,9 @@ const placed = (target) => ({
   transform: {
     filter: { id: /\/(apps|libs)\/.*\.ts$/, code: 'import.meta.url' },
     handler(code, id) {
-      const place = relative(target, id.replace('/src/', '/dist/').replace(/\.ts$/, '.js'));
+      // The checkout itself may be below a folder named src.
+      const built = relative(root, id).replace('/src/', '/dist/').replace(/\.ts$/, '.js');
+      const place = relative(target, join(root, built));
       return code.replaceAll('import.meta.url', `new URL(${JSON.stringify(place)}, import.meta.url).href`);
     },
   },
