@@ -10,17 +10,13 @@
 name: drvs
 
 x-drvs: &drvs
-  build:
-    context: .
-    args:
-      DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
   image: ${DRVS_IMAGE:-drvs}
   restart: unless-stopped
   init: true
 
 services:
   postgres:
-    image: postgres:18
+    image: ${DRVS_POSTGRES_IMAGE:-postgres:18}
     restart: unless-stopped
     environment:
       POSTGRES_USER: drvs
@@ -29,16 +25,17 @@ services:
     volumes:
       - postgres:/var/lib/postgresql
     healthcheck:
-      test: [CMD-SHELL, pg_isready -U drvs -d drvs]
+      # Over TCP: at its first start the image runs a temporary server, which listens only on the Unix socket.
+      test: [CMD-SHELL, pg_isready -h 127.0.0.1 -U drvs -d drvs]
       interval: 5s
       timeout: 3s
       retries: 20
 
   redis:
-    image: redis:7
+    image: ${DRVS_REDIS_IMAGE:-redis:7}
     restart: unless-stopped
-    # Jobs must survive a restart, and must never be evicted.
-    command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction]
+    # Jobs must survive a restart, and must never be evicted. Protected mode would refuse the API; the port is not published.
+    command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction, --protected-mode, "no"]
     volumes:
       - redis:/data
     healthcheck:
@@ -49,6 +46,13 @@ services:
 
   api:
     <<: *drvs
+    # The other services use this build: each of their own would be another image of the same name.
+    build:
+      context: .
+      args:
+        NODE_IMAGE: ${DRVS_NODE_IMAGE:-node:24-bookworm-slim}
+        POSTGRES_IMAGE: ${DRVS_POSTGRES_IMAGE:-postgres:18}
+        DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
     command: [node, --external-memory-accounted-in-global-limit, apps/api/dist/main.js]
     environment:
       DATABASE_URL: postgresql://drvs:${POSTGRES_PASSWORD}@postgres:5432/drvs
@@ -57,6 +61,8 @@ services:
       PORT: "3000"
       DRVS_LINK_PORT: ${DRVS_LINK_PORT:-3004}
       PORTAL_URL: http://portal:3001
+      # For `docker compose exec api drvs`.
+      DRVS_URL: http://127.0.0.1:3000
       DRVS_DATA: /data
       DRVS_SECRET_FILE: /data/secret
       DRVS_BACKUP_FOLDER: /backups
@@ -78,8 +84,8 @@ services:
       # The portal reaches the API by plain HTTP.
       DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
     ports:
-      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_PORT:-3000}:3000"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_LINK_PORT:-3004}:${DRVS_LINK_PORT:-3004}"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_PORT:-3000}:3000"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_LINK_PORT:-3004}:${DRVS_LINK_PORT:-3004}"
     volumes:
       - api:/data
       # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.
@@ -103,6 +109,7 @@ services:
   # SSH sessions and applications, which outlast a restart of the API. It gets its settings from the API.
   gateway:
     <<: *drvs
+    pull_policy: never
     command: [node, --max-semi-space-size=1, --initial-old-space-size=128, apps/api/dist/gateway.js]
     environment:
       DRVS_API_URL: http://api:3000
@@ -110,14 +117,15 @@ services:
       MALLOC_MMAP_THRESHOLD_: "4000000"
       MALLOC_TRIM_THRESHOLD_: "64000000"
     ports:
-      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_GATEWAY_PORT:-3002}:${DRVS_GATEWAY_PORT:-3002}"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_GATEWAY_LINK_PORT:-3003}:${DRVS_GATEWAY_LINK_PORT:-3003}"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_GATEWAY_PORT:-3002}:${DRVS_GATEWAY_PORT:-3002}"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_GATEWAY_LINK_PORT:-3003}:${DRVS_GATEWAY_LINK_PORT:-3003}"
     volumes:
       - api:/data:ro
 
   portal:
     <<: *drvs
+    pull_policy: never
     command: [node, apps/portal/.next/standalone/apps/portal/server.js]
     environment:
       PORT: "3001"
@@ -129,6 +137,8 @@ services:
       file: docker-compose.node.yml
       service: agent
     profiles: [node]
+    build: !reset null
+    pull_policy: never
     environment:
       DRVS_NODE_NAME: ${DRVS_NODE_NAME:-node1}
 
