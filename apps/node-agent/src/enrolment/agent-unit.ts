@@ -20,7 +20,7 @@ export const agentUnit = {
       hint:
         state === 'masked'
           ? `Run \`systemctl unmask ${UNIT}\`.`
-          : 'Install the package drvs-agent on a machine that runs systemd, or run the agent yourself (docs/operating/cluster.md).',
+          : 'Install the package drvs-agent on a machine that runs systemd, or run the agent yourself (docs/operating/without-packages.md).',
     });
   },
 

@@ -33,7 +33,7 @@ export async function joinCluster(given: GivenSettings, environment: NodeJS.Proc
   const file = readSettingsFile(environment);
   if (file === null) {
     throw new DrvsError('StateConflict', 'join needs the Debian package drvs-agent', {
-      hint: 'Without it, start the agent with DRVS_API_URL and DRVS_ENROL_TOKEN (docs/operating/cluster.md).',
+      hint: 'Without it, start the agent with DRVS_API_URL and DRVS_ENROL_TOKEN (docs/operating/without-packages.md).',
     });
   }
   const first = configOf('join', given, file);
