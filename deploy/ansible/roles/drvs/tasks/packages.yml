@@ -3,12 +3,12 @@
   ansible.builtin.command: dpkg --configure --pending
   environment: { DEBIAN_FRONTEND: noninteractive, LC_ALL: C }
   register: drvs_dpkg
-  until: "'locked by another process' not in drvs_dpkg.stderr"
-  retries: 120
+  until: "'locked by' not in drvs_dpkg.stderr"
+  retries: 360
   delay: 5
   changed_when: drvs_dpkg.stdout != ''
   # apt repairs a package that is only half unpacked.
-  failed_when: "'locked by another process' in drvs_dpkg.stderr"
+  failed_when: "'locked by' in drvs_dpkg.stderr"
 
 - name: List the installed packages
   ansible.builtin.command:
