@@ -66,7 +66,7 @@ RUN node --input-type=module -e "import { packPrograms } from './scripts/package
 # For docker-compose.linux.yml. The packages are those that drvs-agent recommends.
 FROM runtime AS linux-node
 USER root
-RUN apt-get update && apt-get install -y --no-install-recommends iproute2 nftables conntrack iputils-arping slirp4netns \
+RUN apt-get update && apt-get install -y --no-install-recommends mount iproute2 nftables conntrack iputils-arping slirp4netns \
     wireguard-tools e2fsprogs squashfs-tools openssh-sftp-server skopeo xz-utils bzip2 zstd \
   && rm -rf /var/lib/apt/lists/*
 COPY --from=linux-programs /programs /usr/lib/drvs/programs

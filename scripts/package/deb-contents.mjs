@@ -92,7 +92,7 @@ export function packagesWith({ node, nodeVersion, version }) {
         'This package makes a machine a node of such a cluster. It brings its own',
         'runc, CRIU and micromamba, outside PATH.',
       ],
-      depends: `${nodejs}, adduser, libc6 (>= 2.28)`,
+      depends: `${nodejs}, adduser, mount, libc6 (>= 2.28)`,
       // A node for mol and batch DRVMs works without these.
       recommends: [
         'dbus, ca-certificates, iproute2, nftables, conntrack, iputils-arping, slirp4netns, wireguard-tools',

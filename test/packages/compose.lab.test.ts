@@ -56,7 +56,8 @@ async function copyImage(name: string) {
 }
 
 async function nodesThatOffer(kind: string): Promise<string[]> {
-  const nodes = await json('node list');
+  const names = (await json('node list')).map(({ name }) => name);
+  const nodes = await Promise.all(names.map((name) => json(`node show ${name}`)));
   return nodes
     .filter(({ traits }) => traits.includes(`dvos:${kind}`))
     .map(({ name }) => name)
@@ -170,6 +171,17 @@ describeAsRoot('Docker Compose', () => {
       expect(await readNote()).toBe('kept\n');
     });
 
+    test('a backup restores the control plane after its database and secret are lost', async () => {
+      await drvs('backup create --all');
+      await server.sh(`docker compose --profile node down
+        docker volume rm drvs_postgres drvs_redis drvs_api
+        docker compose run --rm api node apps/api/dist/restore.js /backups
+        docker compose --profile node up -d --wait`);
+
+      await signIn();
+      expect(await readNote()).toBe('kept\n');
+    });
+
     test('with docker-compose.linux.yml, a Slurm job runs and a native program moves between the hosts', async () => {
       await copyImage('drvs-linux');
       addSettings(node, { DRVS_POOL: '/mnt' });
@@ -177,7 +189,8 @@ describeAsRoot('Docker Compose', () => {
       await node.sh(`${LINUX_COMPOSE} up -d`);
       const { DRVS_ENROL_TOKEN } = await joining(SERVER);
       const third = `DRVS_ENROL_TOKEN="$1" DRVS_NODE_NAME=node3 DRVS_PORTS=32000-32099 DRVS_POOL=/mnt`;
-      await server.sh(`${third} ${LINUX_COMPOSE} up -d`, DRVS_ENROL_TOKEN);
+      // A host has one agent.
+      await server.sh(`docker compose stop node1; ${third} ${LINUX_COMPOSE} up -d`, DRVS_ENROL_TOKEN);
       await eventually('two nodes offer linux', async () => (await nodesThatOffer('linux')).length === 2);
       await untilChecked(3);
       expect(await nodesThatOffer('vm')).toEqual([]);
@@ -197,17 +210,6 @@ describeAsRoot('Docker Compose', () => {
       await node.sh(`${LINUX_COMPOSE} down; ${LINUX_COMPOSE} up -d`);
       const read = () => drvs('run --node node2 native cat result');
       expect(await eventually('the slice runs again', read)).toBe('42\n');
-    });
-
-    test('a backup restores the control plane after its database and secret are lost', async () => {
-      await drvs('backup create --all');
-      await server.sh(`docker compose --profile node down
-        docker volume rm drvs_postgres drvs_redis drvs_api
-        docker compose run --rm api node apps/api/dist/restore.js /backups
-        docker compose --profile node up -d --wait`);
-
-      await signIn();
-      expect(await readNote()).toBe('kept\n');
     });
   });
 });

@@ -56,6 +56,10 @@ function fillMirror(packages: string) {
   const index = run('sh', '-ec', 'cd "$0"; dpkg-scanpackages . 2>/dev/null', join(BARE_SYSTEM, 'srv/mirror'));
   write('srv/mirror/Packages', index);
   write('etc/apt/sources.list', 'deb [trusted=yes] file:/srv/mirror ./\n');
+  // Debian's libraries take ten minutes to unpack under emulation.
+  const libraries = [...index.matchAll(/^Package: ((?:lib|perl).*)$/gm)].map(([, name]) => name);
+  inside(`apt-get -qq update; DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends ${libraries.join(' ')}
+    rm -r /var/lib/apt/lists/*`);
 }
 
 /** @param numbers the last parts of the machines' addresses */
@@ -72,6 +76,8 @@ export function buildBareDisk(image: string, { packages, publicKey, numbers }) {
   );
   run('systemctl', '--root', BARE_SYSTEM, '--quiet', 'enable', 'systemd-networkd');
   run('systemctl', '--root', BARE_SYSTEM, '--quiet', 'disable', 'sssd', 'autofs');
+  // QEMU loads the initrd from outside the disk, and building another takes ten minutes.
+  write('etc/initramfs-tools/update-initramfs.conf', 'update_initramfs=no\n');
   // Under emulation on a busy host, udev needs longer than the default of 90 s.
   mkdirSync(join(BARE_SYSTEM, 'etc/systemd/system.conf.d'), { recursive: true });
   write(

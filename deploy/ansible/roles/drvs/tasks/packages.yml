@@ -88,7 +88,7 @@
              + drvs_new_packages + drvs_new_files | map('basename') | map('regex_replace', '^', drvs_package_cache ~ '/') | list }}
       changed_when: true
 
-    - name: Remove the copies
-      ansible.builtin.file:
-        path: "{{ drvs_package_cache }}"
-        state: absent
+- name: Remove the copies
+  ansible.builtin.file:
+    path: "{{ drvs_package_cache }}"
+    state: absent
