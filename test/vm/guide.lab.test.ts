@@ -11,7 +11,7 @@ jest.setTimeout(30 * 60_000);
 
 const ADDRESSES = {
   '10.0.0.0': '10.0.2.0',
-  '10.0.0.1': '10.0.2.20',
+  '10.0.0.1': '10.0.2.19',
   '10.0.0.11': '10.0.2.21',
   '10.0.0.12': '10.0.2.22',
 };
@@ -23,6 +23,7 @@ const asRoot = (machine, script) =>
 
 describeWith(
   'qemu',
+  'nspawn',
   'ssh',
   'dpkg-dev',
   'conda',
@@ -30,10 +31,12 @@ describeWith(
   describeAsRoot('by hand', () => {
     test('leads from bare machines to a job on two nodes', async () => {
       await using resources = new AsyncDisposableStack();
-      const { desk, head, nodes } = await startBareSite(resources);
+      const { desk, head, files, nodes } = await startBareSite(resources);
       const guide = readFileSync(join(ROOT, 'docs/operating/cluster.md'), 'utf8');
       const [server, pool, eachNode, check, job, ...others] = parseTaskPage(
-        guide.replaceAll(/10\.0\.0\.\d+/g, (address) => ADDRESSES[address]),
+        guide
+          .replace('10.0.0.1:/srv', `${files.address}:/srv`)
+          .replaceAll(/10\.0\.0\.\d+/g, (address) => ADDRESSES[address]),
       ).flatMap(({ blocks }) => blocks);
       expect(others).toEqual([]);
       for (const { address } of [head, ...nodes])
@@ -41,7 +44,7 @@ describeWith(
           `scp -i key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null packages/*.deb admin@${address}:`,
         );
 
-      await asRoot(head, `${server.script}\n${pool.script}`);
+      await Promise.all([asRoot(head, server.script), asRoot(files, pool.script)]);
       await Promise.all(
         nodes.map(async (node) => {
           const { token } = JSON.parse(await asRoot(head, 'drvs node enroll-token --json'));

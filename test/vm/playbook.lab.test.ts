@@ -33,7 +33,7 @@ function startPlaybook(options = '', variables = {}) {
   };
   const children = {
     drvs_server: hosts(site.head),
-    drvs_pool_server: hosts(site.head),
+    drvs_pool_server: hosts(site.files),
     drvs_nodes: hosts(...site.nodes),
   };
   writeFileSync(join(site.folder, 'inventory.json'), JSON.stringify({ all: { vars, children } }));
@@ -54,6 +54,7 @@ const json = async (command) => JSON.parse(await site.desk(`drvs ${command} --js
 
 describeWith(
   'qemu',
+  'nspawn',
   'ansible',
   'ssh',
   'dpkg-dev',
@@ -68,13 +69,13 @@ describeWith(
     afterAll(() => resources.disposeAsync());
 
     test('a run that is killed while it installs packages is finished by the next, which moves a task and runs a job', async () => {
-      for (const machine of [site.head, ...site.nodes])
+      for (const machine of [site.files, ...site.nodes])
         expect(await machine.sh('cat /etc/debian_version; aa-enabled; firewall-cmd --state')).toMatch(
           /^13\..*\nYes\nrunning\n$/,
         );
       const first = startPlaybook();
-      await soon('dpkg runs on the server', () =>
-        site.head.sh('pgrep -f "dpkg.*--unpac[k]"').catch(() => false),
+      await soon('dpkg runs on a node', () =>
+        site.nodes[0].sh('pgrep -f "dpkg.*--unpac[k]"').catch(() => false),
       );
       first.interrupt();
       await play(0, '--skip-tags verify');
@@ -93,13 +94,13 @@ describeWith(
       await directory.setUp('active-directory.sh', DESK_ADDRESS);
       const sssd = await directory.sh('cat /etc/sssd/sssd.conf');
       const [, , uid, gid] = (await directory.sh('getent passwd agarcia@ad.example.org')).split(':');
-      await site.head.sh(`install -d -m 755 /srv/homes; install -d -m 700 -o ${uid} -g ${gid} /srv/homes/agarcia; seq 1000 >/srv/homes/agarcia/input
+      await site.files.sh(`install -d -m 755 /srv/homes; install -d -m 700 -o ${uid} -g ${gid} /srv/homes/agarcia; seq 1000 >/srv/homes/agarcia/input
         echo '/srv/homes 10.0.2.0/24(rw,sync,no_subtree_check,root_squash)' >>/etc/exports; exportfs -r`);
       await Promise.all(
         site.nodes.map((node) =>
           node.sh(`mkdir /tls; echo '${directory.caCertificate}' >/tls/ca; echo '${sssd}' | install -m 600 /dev/stdin /etc/sssd/sssd.conf
             echo '/home/ad /etc/auto.ad --timeout=20' >/etc/auto.master.d/ad.autofs
-            echo '* -fstype=nfs4,rw ${site.head.address}:/srv/homes/&' >/etc/auto.ad; systemctl enable --now sssd autofs`),
+            echo '* -fstype=nfs4,rw ${site.files.address}:/srv/homes/&' >/etc/auto.ad; systemctl enable --now sssd autofs`),
         ),
       );
       const base = 'dc=ad,dc=example,dc=org';
@@ -139,45 +140,50 @@ END`);
       );
       await site.desk(`drvs node drain ${source}`);
       expect(await nodesOfTasks()).toEqual(new Set([target.name]));
-      await site.head.sh('touch /srv/homes/agarcia/go');
+      await site.files.sh('touch /srv/homes/agarcia/go');
       await soon('the job ends', async () => (await json('job show lab 1')).endedAt);
       expect(await json('job show lab 1')).toMatchObject({ exitCode: 0 });
-      expect(await site.head.sh('cd /srv/homes/agarcia; cat starts result; stat -c %u result')).toBe(
+      expect(await site.files.sh('cd /srv/homes/agarcia; cat starts result; stat -c %u result')).toBe(
         `started\n500500\n${uid}\n`,
       );
       await site.desk(`drvs drvm delete --yes lab; drvs node restore ${source}`);
     });
 
     test('a second run changes nothing', async () => {
-      expect((await play(0)).match(/changed=\d+/g)).toEqual(['changed=0', 'changed=0', 'changed=0']);
+      expect((await play(0)).match(/changed=\d+/g)).toEqual(Array(4).fill('changed=0'));
     });
 
     test('the pool is on XFS, whose project quotas hold', async () => {
       const proof = `cd /srv/drvs-pool; stat -f -c %T .; sh -s pool '' 1073741900 <<'SCRIPT'\n${PROVE_LIMIT}\nSCRIPT`;
-      await site.head.sh('apt-get install -qq --no-install-recommends quota');
-      expect(await site.head.sh(proof)).toBe('xfs\na project quota\n');
+      await site.files.sh('apt-get install -qq --no-install-recommends quota');
+      expect(await site.files.sh(proof)).toBe('xfs\na project quota\n');
     });
 
     test('a wrong password, a closed port and a squashed root are reported with their remedies', async () => {
       expect(await play(2, '--limit node2', { ansible_become_password: 'wrong' })).toMatch(
         /cannot run programs as root on node2: Incorrect sudo password. Correct its .*ansible_become_password/,
       );
-      await site.head.sh(`nft 'add table inet closed; add chain inet closed input { type filter hook input priority 0; }; add rule inet closed input tcp dport 3003 drop'
-        exportfs -o rw,root_squash,no_subtree_check ${site.nodes[0].address}:/srv/drvs-pool`);
+      await site.head.sh(
+        `nft 'add table inet closed; add chain inet closed input { type filter hook input priority 0; }; add rule inet closed input tcp dport 3003 drop'`,
+      );
+      await site.files.sh(
+        `exportfs -o rw,root_squash,no_subtree_check ${site.nodes[0].address}:/srv/drvs-pool`,
+      );
       const output = await play(2, '--limit drvs_nodes --tags pool,join');
       expect(output).toMatch(/root of node1 cannot write to \/mnt\/pool .* with rw and no_root_squash/);
-      expect(output).toMatch(/node2 cannot connect to TCP port 3003 of 10.0.2.20 \(no response\). Open it/);
-      await site.head.sh('nft delete table inet closed; exportfs -r');
+      expect(output).toMatch(/node2 cannot connect to TCP port 3003 of 10.0.2.19 \(no response\). Open it/);
+      await site.head.sh('nft delete table inet closed');
+      await site.files.sh('exportfs -r');
     });
 
     test('a disk with other data is left alone', async () => {
-      expect(await play(2, '--limit head --tags pool', { drvs_pool_device: '/dev/vda' })).toContain(
-        '/dev/vda of head is not empty (ext4), and was left alone',
+      expect(await play(2, '--limit files --tags pool', { drvs_pool_device: '/dev/vda' })).toContain(
+        '/dev/vda of files is not empty (ext4), and was left alone',
       );
     });
 
     test('the cluster works after a reboot of all machines', async () => {
-      await Promise.all([site.head, ...site.nodes].map((machine) => machine.reboot()));
+      await Promise.all([site.head, site.files, ...site.nodes].map((machine) => machine.reboot()));
       const since = Date.now();
       await soon('the nodes report', async () =>
         (await json('node list').catch(() => [{}])).every(({ lastSeenAt }) => Date.parse(lastSeenAt) > since),

@@ -1,4 +1,4 @@
-// Three bare QEMU guests and an administrator's desk, in one network namespace.
+// A container for the server, three QEMU guests and an administrator's desk, in one network namespace.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -10,9 +10,10 @@ import { addPackages } from '../guest.mjs';
 import { Machine } from '../site/machine.js';
 import { keepLogs } from '../site/site.js';
 import { BARE_SYSTEM, buildBareDisk } from './bare-system.js';
+import { Container } from './container.js';
 
 export const DESK_ADDRESS = '10.0.2.10';
-const MACHINES = { head: 20, node1: 21, node2: 22 };
+const MACHINES = { files: 20, node1: 21, node2: 22 };
 
 export async function startBareSite(resources: AsyncDisposableStack) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-bare-'));
@@ -63,20 +64,21 @@ export async function startBareSite(resources: AsyncDisposableStack) {
       `link set ${name} master lan up`,
     ]),
   );
-  const [head, ...nodes] = Object.entries(MACHINES).map(([name, number]) =>
+  const head = resources.use(new Container(folder, 'head', '10.0.2.19', enter));
+  const [files, ...nodes] = Object.entries(MACHINES).map(([name, number]) =>
     resources.use(
       new Machine(folder, name, number, [`tap,ifname=${name},script=no,downscript=no`], {
         system: BARE_SYSTEM,
         cpus: 1,
         enter,
-        disks: name === 'head' ? [join(folder, 'pool.img')] : [],
+        disks: name === 'files' ? [join(folder, 'pool.img')] : [],
         hasOwnNetwork: true,
       }),
     ),
   );
-  await Promise.all([head, ...nodes].map((machine) => machine.untilUp()));
-  resources.defer(() => keepLogs([head, ...nodes]));
-  return { folder, enter, packages, start, desk, head, nodes };
+  await Promise.all([head, files, ...nodes].map((machine) => machine.untilUp()));
+  resources.defer(() => keepLogs([head, files, ...nodes]));
+  return { folder, enter, packages, start, desk, head, files, nodes };
 }
 
 /** Emulation can fail the burn-in check's limit on the clock, and keeps a busy agent silent for long enough to count as failed. */

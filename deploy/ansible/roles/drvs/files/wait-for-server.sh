@@ -9,5 +9,5 @@ for _ in $(seq 300); do
   [ "$(systemctl show --property=NRestarts --value drvs-server)" = "$restarts" ] || break
   sleep 2
 done
-journalctl --identifier=drvs-server --since="$since" --lines=8 --output=cat --no-pager
+journalctl --identifier=drvs-server --since="$since" --output=cat --no-pager | grep -v '^ *at ' | tail -n 8
 exit 1
