@@ -61,8 +61,8 @@ test('a folder with files is refused as a mount point', () => {
 
 test("the playbook installs what the agent's package recommends", () => {
   const { recommends } = packagesWith({ node: '/bin/node', nodeVersion: '24', version: '1' })['drvs-agent'];
-  const [, list] = /drvs_agent_recommends:\s*\[(.*?)\]/s.exec(
+  const [, list] = /drvs_agent_recommends:\n((?: {2}- .*\n)+)/.exec(
     readFileSync(join(cwd, 'roles/drvs/vars/main.yml'), 'utf8'),
   );
-  expect(list.split(/,\s*/)).toEqual(recommends.split(', '));
+  expect(list.match(/\w\S+/g)).toEqual(recommends.split(', '));
 });

@@ -1,6 +1,6 @@
 - name: Sign in and read the facts
   ansible.builtin.setup:
-    gather_subset: ['!all', '!min', distribution, pkg_mgr, platform, service_mgr]
+    gather_subset: ["!all", "!min", distribution, pkg_mgr, platform, service_mgr]
   register: drvs_facts
   ignore_unreachable: true
   ignore_errors: true

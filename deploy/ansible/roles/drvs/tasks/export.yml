@@ -3,7 +3,7 @@
   block:
     - name: Look for data on the disk
       ansible.builtin.command:
-        argv: [wipefs, --no-act, --noheadings, --output, 'TYPE,LABEL', "{{ drvs_pool_device }}"]
+        argv: [wipefs, --no-act, --noheadings, --output, "TYPE,LABEL", "{{ drvs_pool_device }}"]
       register: drvs_signatures
       changed_when: false
       check_mode: false

@@ -8,7 +8,7 @@
 
     - name: Mount the pool now
       ansible.builtin.command:
-        argv: [timeout, "120", mount, -t, nfs, -o, "{{ drvs_pool_options }},retry=0", "{{ drvs_export }}", "{{ drvs_pool_mount }}"]
+        cmd: timeout 120 mount -t nfs -o {{ drvs_pool_options | quote }},retry=0 {{ drvs_export | quote }} {{ drvs_pool_mount | quote }}
       register: drvs_mount
       changed_when: drvs_mount.rc == 0
       failed_when: false

@@ -40,8 +40,21 @@ drvs_package_files: >-
 drvs_package_cache: /var/cache/drvs-packages
 # What drvs-agent recommends, without all that these recommend in turn.
 drvs_agent_recommends:
-  [dbus, ca-certificates, iproute2, nftables, conntrack, iputils-arping, slirp4netns, wireguard-tools, e2fsprogs, squashfs-tools,
-   openssh-sftp-server, skopeo, xz-utils, bzip2, zstd]
+  - dbus
+  - ca-certificates
+  - iproute2
+  - nftables
+  - conntrack
+  - iputils-arping
+  - slirp4netns
+  - wireguard-tools
+  - e2fsprogs
+  - squashfs-tools
+  - openssh-sftp-server
+  - skopeo
+  - xz-utils
+  - bzip2
+  - zstd
 
 drvs_cli_environment:
   DRVS_CONFIG: /etc/drvs/playbook.json
