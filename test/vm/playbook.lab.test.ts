@@ -155,7 +155,7 @@ END`);
 
     test('the pool is on XFS, whose project quotas hold', async () => {
       const proof = `cd /srv/drvs-pool; stat -f -c %T .; sh -s pool '' 1073741900 <<'SCRIPT'\n${PROVE_LIMIT}\nSCRIPT`;
-      await site.files.sh('apt-get install -qq --no-install-recommends quota');
+      await site.files.sh('apt-get install -qq --no-install-recommends quota e2fsprogs');
       expect(await site.files.sh(proof)).toBe('xfs\na project quota\n');
     });
 
