@@ -1,8 +1,8 @@
-// From the click in the portal to a notebook with an idle kernel, in a running DRVM that has all CPUs, against the same
-// JupyterLab started on the host. Each round starts the server anew, with an empty browser cache. Needs root and micromamba.
-import { spawn } from 'node:child_process';
+// A notebook with a software environment, in a running DRVM that has all CPUs, against JupyterLab on the host in a warm,
+// writable environment of the same packages. Each round starts the server anew, with an empty browser cache. Needs root and micromamba.
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from './support/ports.mjs';
@@ -14,9 +14,13 @@ const { launchBrowser, signIn } = await source('test/support/browser.ts');
 const { APPLICATIONS } = await source('libs/contracts/src/applications.ts');
 
 const ROUNDS = 3;
+const IMPORT_ROUNDS = 7;
+const IMPORTS = 'import ipykernel.kernelapp, matplotlib.pyplot, time; print(time.process_time())';
 const report = new Report();
 const stack = await startStack(...words('--no-demo --nodes 1'));
 const drvs = (line) => stack.json(...words(line));
+const prefix = join(stack.data, '../bare-environment');
+const python = join(prefix, 'bin/python');
 const browser = await launchBrowser();
 
 async function secondsToNotebook(open) {
@@ -50,19 +54,10 @@ async function bare() {
   const options = APPLICATIONS.jupyterlab.argv
     .slice(1)
     .map((each) => each.replace(/^--port=.*/, `--port=${url.port}`));
-  const python = join(stack.data, 'pool/applications/jupyterlab/bin/python');
-  // The installed kernel names the path that Python has inside tasks.
-  const kernel = join(home, '.local/share/jupyter/kernels/python3');
-  const argv = [python, '-m', 'ipykernel_launcher', '-f', '{connection_file}'];
-  mkdirSync(kernel, { recursive: true });
-  writeFileSync(
-    join(kernel, 'kernel.json'),
-    JSON.stringify({ argv, display_name: 'Python', language: 'python' }),
-  );
   const context = await browser.newContext();
-  const server = spawn(python, ['-Bm', 'jupyterlab', '--allow-root', ...options], {
+  const server = spawn(python, ['-m', 'jupyterlab', '--allow-root', ...options], {
     cwd: home,
-    env: { HOME: home, PYTHONDONTWRITEBYTECODE: '1' },
+    env: { HOME: home, PATH: `${prefix}/bin:/usr/bin:/bin` },
     stdio: 'ignore',
   });
   return secondsToNotebook(async () => {
@@ -73,12 +68,39 @@ async function bare() {
   }).finally(() => server.kill() && once(server, 'exit'));
 }
 
+/** The first round builds matplotlib's font cache and the peer's bytecode, and does not count. */
+async function compareImports() {
+  const [ours, peers] = [[], []];
+  for (let round = 0; round <= IMPORT_ROUNDS; round++) {
+    ours.push(Number((await stack.drvs('run', 'lab', 'python', '-c', IMPORTS)).stdout));
+    peers.push(Number(execFileSync(python, ['-c', IMPORTS], { env: { HOME: prefix } })));
+  }
+  report.add({
+    name: 'CPU time to import a kernel and matplotlib',
+    unit: 's',
+    ours: ours.slice(1),
+    peer: 'a warm, writable environment',
+    peers: peers.slice(1),
+    wanted: { most: 1.1 },
+  });
+}
+
 try {
   await drvs('tenant create bench');
   await drvs('node inventory node1 set cpu.ratio=2');
   const { password } = await drvs('user create ana --tenant bench --role member');
-  await drvs(`drvm create lab --tenant bench --dvos linux --cpu ${availableParallelism()} --memory 2Gi`);
+  await drvs('environment build plots matplotlib-base --tenant bench');
+  await drvs(
+    `drvm create lab --tenant bench --dvos linux --cpu ${availableParallelism()} --memory 2Gi --environment plots`,
+  );
+  const { packages } = await drvs('environment show plots');
+  execFileSync('micromamba', [
+    ...words(`create -qy -p ${prefix} --override-channels -c conda-forge jupyterlab`),
+    ...packages,
+  ]);
+  await compareImports();
   await drvs('app open lab jupyterlab');
+  await bare();
   const [ours, peers] = [[], []];
   for (let round = 0; round < ROUNDS; round++) {
     ours.push(await inDrvm(password));
@@ -90,7 +112,7 @@ try {
     ours,
     peer: 'bare JupyterLab',
     peers,
-    wanted: { most: 1.3 },
+    wanted: { most: 1.2 },
   });
 } finally {
   await browser.close();

@@ -1,7 +1,7 @@
 // Software environments on two nodes, built by the real micromamba from a small channel. The cases run in this order.
 import { exec, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { program } from '../../libs/dvos/src/host/programs.js';
@@ -21,11 +21,24 @@ const tool = (version) => ({
   version,
   files: {
     'bin/tool': `#!/bin/sh\necho "tool ${version} $TOOL_MODE"\n`,
-    'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version}\n`,
+    'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes\n`,
   },
 });
 const PACKAGES = [
   ...['python', 'ipykernel', 'pip'].map((name) => ({ name })),
+  // Only the builds that need pip ask for this one, which takes seconds to install.
+  {
+    name: 'python',
+    version: '0.3',
+    files: { 'bin/.python-post-link.sh': '/usr/bin/python3 -m venv "$PREFIX"\n' },
+  },
+  ...['serial_0', 'mpi_openmpi_0'].map((build) => ({
+    name: 'hdf',
+    build,
+    version: build === 'serial_0' ? '2' : '1',
+  })),
+  { name: 'future', depends: ['__glibc >=9'] },
+  { name: 'aligner', channel: 'lab', files: { 'bin/aligner': '#!/bin/sh\necho aligned\n' } },
   tool('1'),
   tool('2'),
   { name: 'old-plugin', depends: ['tool <2'] },
@@ -53,12 +66,16 @@ describeAsRoot('A software environment', () => {
     'micromamba',
     'restic',
     'ssh',
+    'python-venv',
   )('of a department', () => {
     beforeAll(async () => {
       // The agents would ask the small channel for these.
       await Promise.all([program('runc'), program('cc')]);
       channel = await startCondaChannel(PACKAGES);
       stack = await startLinuxStack(2, { ...channel.variables, DRVS_SSH_PORT: '0' });
+      await channel.publish({ name: 'coursetools', version: '1.2', requires: ['helper'] });
+      await channel.publish({ name: 'helper', version: '1' });
+      await stack.rest('PUT', 'settings/environments.pipIndex', { value: channel.pipIndex });
       await drvs('environment build stats tool=1 scripted --tenant fisica');
       await drvs(
         'drvm create lab --tenant fisica --dvos linux --nodes 2 --cpu 0.8 --memory 768Mi --environment stats',
@@ -92,7 +109,8 @@ describeAsRoot('A software environment', () => {
     });
 
     test('changes for new tasks, while a task keeps its version through a move and a suspension', async () => {
-      const script = 'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc tool';
+      const script =
+        'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc "tool; env | grep ONLY_IN_.="';
       const { pid } = await startTask(stack, 'lab', ['sh', '-c', script], { node: 'node1' });
       await soon('it has begun', () => stack.printed('lab', pid));
       expect(await build('tool=2')).toMatchObject({ state: 'succeeded' });
@@ -102,7 +120,7 @@ describeAsRoot('A software environment', () => {
       await drvs('drvm resume lab');
       await putFile(stack, 'lab', '/home/go', '');
       const { stdout } = await stack.drvs('logs', 'lab', String(pid), '--follow');
-      expect(stdout).toBe('tool 1 mode1\ntool 1 mode1\ntool 2 mode2\n');
+      expect(stdout).toBe('tool 1 mode1\ntool 1 mode1\ntool 2 mode2\nONLY_IN_2=yes\n');
     });
 
     describe('stays as it was after', () => {
@@ -119,6 +137,23 @@ describeAsRoot('A software environment', () => {
       }
 
       test('an unknown package', () => expectRefusal(['tool', 'tol'], /conda-forge has no tol /));
+      test('a package of a channel that is not allowed', async () => {
+        await expectRefusal(['lab::aligner'], /conda-forge has no aligner /);
+        expect((await build('lab::aligner')).error.hint).toMatch(/left out: lab\..*environments\.channels/);
+      });
+      test('a package that needs a newer glibc', () => expectRefusal(['future'], /future/));
+      test('a release that the index of pip lacks', () =>
+        expectRefusal(['python=0.3', 'pip::coursetools==9'], /index has no pip::coursetools==9 /));
+      test("a build script that reads the node's files", async () => {
+        await channel.publish({ name: 'curious', version: '1', code: `open('${stack.data}/stack.json')` });
+        await expectRefusal(['python=0.3', 'pip::curious'], /could not install curious: FileNotFoundError/);
+      });
+      labTest('a build script that never ends', async () => {
+        await channel.publish({ name: 'endless', version: '1', code: 'import time; time.sleep(1e6)' });
+        await stack.rest('PUT', 'settings/images.timeoutMinutes', { value: 1 });
+        await expectRefusal(['python=0.3', 'pip::endless'], /within 1 min; pip was at endless/);
+        await stack.rest('PUT', 'settings/images.timeoutMinutes', { value: 60 });
+      });
       test('a conflict', () => expectRefusal(['tool=2', 'old-plugin'], /conflict: old-plugin, tool=2/));
 
       test('a build past the size limit', async () => {
@@ -213,6 +248,11 @@ describeAsRoot('A software environment', () => {
         `${ssh} lab@127.0.0.1 tool; echo 'echo $GREETING $(tool); exit' | ${ssh} -tt lab@127.0.0.1`,
       );
       expect(stdout).toMatch(/^tool 2 mode2\n.*hello tool 2 mode2/s);
+      await build('tool=1');
+      expect((await promisify(exec)(`${ssh} lab@127.0.0.1 env | grep ONLY_IN_.=`)).stdout).toBe(
+        'ONLY_IN_1=yes\n',
+      );
+      await build('tool=2');
     });
 
     test('that the pool has lost stops new tasks, until it is repaired', async () => {
@@ -261,7 +301,18 @@ describeAsRoot('A software environment', () => {
     });
 
     test('is deleted only when nothing uses it, and is rebuilt exactly by a restore', async () => {
-      await build('tool=1');
+      await stack.rest('PUT', 'settings/environments.channels', { value: ['lab'] });
+      const file = `${stack.data}/../environment.yml`;
+      const { host, origin } = new URL(channel.pipIndex);
+      await stack.rest('PUT', 'settings/environments.sourceHosts', { value: [host] });
+      await channel.publish({ name: 'extra', version: '3' });
+      const listed = `[tool=1, python=0.3, aligner, hdf=*=mpi_openmpi_*, {pip: [coursetools==1.2, ${origin}/extra-3.tar.gz]}]`;
+      writeFileSync(file, `channels: [other, lab]\ndependencies: ${listed}\n`);
+      const { packages } = await drvs(`environment build stats --tenant fisica --file ${file}`);
+      expect(packages).toEqual(
+        expect.arrayContaining(['lab::aligner=1=0', 'hdf=1=mpi_openmpi_0', 'helper=1=pypi_0']),
+      );
+      await channel.publish({ name: 'helper', version: '2' });
       const { result } = await succeed(stack, 'backups', { drvm: 'lab' });
       expect((await stack.drvs(...words('environment delete stats --yes'))).stderr).toContain(
         'is used by lab',
@@ -273,7 +324,10 @@ describeAsRoot('A software environment', () => {
       await drvs(`backup restore ${result.backup} --as again --tenant fisica`);
       await soon('it is rebuilt', async () => (await get('environments/stats')).version === 1);
       await stack.drvs(...words('drvm start again'));
-      expect(await printedBy('tool; cat .bashrc', 'again')).toBe('tool 1 mode1\nGREETING=hello\n');
+      const script =
+        'tool; cat .bashrc; aligner; python -c "import coursetools, extra, helper; print(helper.version)"';
+      expect(await printedBy(script, 'again')).toBe('tool 1 mode1\nGREETING=hello\naligned\n1\n');
+      expect((await get('environments/stats')).packages).toEqual(packages);
     });
   });
 });

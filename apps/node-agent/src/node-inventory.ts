@@ -2,6 +2,7 @@ import type { NodeInventory } from '@drvs/contracts';
 import { listedCpu } from '@drvs/dvos/host';
 import { findGpus, withGpus } from './inventory/cdi.js';
 import { discoverHost } from './inventory/discover.js';
+import { hostLibraries } from './inventory/libraries.js';
 import type { AgentParts } from './parts.js';
 import { AGENT_VERSION } from './version.js';
 
@@ -21,6 +22,7 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
     devices: withGpus(facts.devices, cdi.gpus),
     traits: [...kinds.traits, ...pool.traits],
     cpu: { ...listedCpu(), ...kinds.cpu },
+    libraries: hostLibraries(),
     offered,
     poolGiB: config.poolGiB ?? pool.sizeGiB,
     wireGuardKey: networkKey.publicKey,

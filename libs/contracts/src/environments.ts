@@ -1,4 +1,4 @@
-/** Software environments: packages of conda-forge that are installed once in a storage pool, and shared by DRVMs. */
+/** Software environments: packages of conda and pip that are installed once in a storage pool, and shared by DRVMs. */
 import { z } from 'zod';
 import { APPLICATIONS_FOLDER } from './applications.js';
 
@@ -10,20 +10,63 @@ export const MAX_ENVIRONMENT_PACKAGES = 1_000;
 export const environmentPrefix = (version: string): string =>
   `${APPLICATIONS_FOLDER}/${ENVIRONMENTS_FOLDER}/${version}`;
 
-/** A name with an optional version and build. It cannot name a channel, a file or an option. */
+/** Begins a requirement of pip, where a package of conda has its channel. */
+export const PIP_PREFIX = 'pip::';
+/** The build by which conda lists a package that pip has installed. */
+export const PIP_BUILD = 'pypi_0';
+export const DEFAULT_CHANNEL = 'conda-forge';
+
+const CHANNEL = /[a-z0-9][\w.-]*(\/label\/[\w.-]+)?/.source;
+const CONDA_SPEC = `(${CHANNEL}::)?${/[a-z0-9_][a-z0-9_.+-]*([=<>!~][\w.*+,|=<>!~]+)?/.source}`;
+const PIP_SPEC = /[a-z0-9][\w.-]*(\[[\w.,-]+\])?([=<>!~][\w.*+,=<>!~-]+)?(; [\w .'"()=<>!~,*-]+)?/.source;
+/** Of an archive or a git repository, without credentials. */
+const SOURCE_URL = /(git\+)?https?:\/\/[a-z0-9.-]+(:\d+)?\/[\w.~%+@#=&/-]*/.source;
+const NAME = /[a-z0-9][\w.-]*/.source;
+const SPECS = [
+  `(?!${PIP_PREFIX})${CONDA_SPEC}`,
+  `${PIP_PREFIX}${PIP_SPEC}`,
+  `${PIP_PREFIX}(${NAME}@)?${SOURCE_URL}`,
+  `${NAME}=[\\w.+!]+=${PIP_BUILD}@${SOURCE_URL}`,
+];
+
+/** It is relative to the nodes' channel alias, so it cannot name a host. */
+export const ChannelName = z
+  .string()
+  .max(100)
+  .regex(new RegExp(`^(?!pip$)${CHANNEL}$`), 'expected the name of a channel, such as bioconda');
+
+/** `[channel::]name[version[=build]]`, or `pip::` and a requirement. It cannot name a file or an option. */
 export const PackageSpec = z
   .string()
-  .max(200)
-  .regex(/^[a-z0-9_][a-z0-9_.+-]*([=<>!~][\w.*+,|=<>!~]+)?$/);
+  .max(400)
+  .regex(new RegExp(`^(${SPECS.join('|')})$`));
 
-export const packageName = (spec: string): string => spec.split(/[=<>!~]/, 1)[0]!;
+export const channelOf = (spec: string): string | undefined => /^([^:]+)::/.exec(spec)?.[1];
+export const packageName = (spec: string): string => spec.replace(/^[^:]+::/, '').split(/[=<>!~[;@]/, 1)[0]!;
+export const isOfPip = (spec: string): boolean =>
+  spec.startsWith(PIP_PREFIX) || spec.split('@', 1)[0]!.endsWith(`=${PIP_BUILD}`);
+
+const DottedVersion = z.string().regex(/^\d{1,3}\.\d{1,3}$/);
+
+/** What binary packages require of a node besides its CPU. `cuda` is the newest release that its driver supports. */
+export const NodeLibraries = z.object({ glibc: DottedVersion.optional(), cuda: DottedVersion.optional() });
+export type NodeLibraries = z.infer<typeof NodeLibraries>;
+
+/** What the solver may assume. The building node supplies whatever is absent. */
+export const Platform = NodeLibraries.extend({
+  microarchitecture: z
+    .string()
+    .regex(/^\w{1,20}$/)
+    .optional(),
+});
+export type Platform = z.infer<typeof Platform>;
 
 export const KernelName = z.enum(['python3', 'ir']);
 export type KernelName = z.infer<typeof KernelName>;
 
 /** What an installation has found out. */
 export const EnvironmentFacts = z.object({
-  /** Each as `name=version=build`. */
+  /** Each as `name=version=build`, after its channel unless that is the default, and before `@` and its URL if it has one. */
   packages: z.array(PackageSpec).max(MAX_ENVIRONMENT_PACKAGES),
   sizeBytes: z.number().min(0),
   /** `NAME=value`, as the packages' activation scripts set them. */
@@ -50,6 +93,10 @@ export const EnvironmentMethods = {
     params: z.object({
       version,
       packages: EnvironmentFacts.shape.packages,
+      /** In falling order of priority. */
+      channels: z.array(ChannelName).min(1).default([DEFAULT_CHANNEL]),
+      pipIndex: z.url().optional(),
+      platform: Platform.default({}),
       maxBytes: z.number().min(0),
       timeoutMs: z.int().min(1),
       cpuMilli: z.int().min(1),

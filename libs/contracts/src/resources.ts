@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { NodeLibraries } from './environments.js';
 import { CpuProfile } from './linux-cpu.js';
 
 /** Amounts by resource class, the unit of inventories, allocations, quotas and limits. */
@@ -63,6 +64,8 @@ export const NodeInventory = z.object({
   cpuModel: z.string(),
   /** Decides where native programs can move. Absent from agents before 0.3.0. */
   cpu: CpuProfile.optional(),
+  /** Software environments are solved for these. Absent from agents before 0.5.0. */
+  libraries: NodeLibraries.optional(),
   /** All of the host. */
   host: ResourceAmounts,
   /** What this agent offers (the whole host, or a share of it where several agents live on one host). */

@@ -103,15 +103,21 @@ export const StreamMethods = {
     tags: ['routine'],
     params: z.object({ user: Person }),
     result: z.array(
-      z.object({ name: z.string(), title: z.string(), isQueued: z.boolean(), job: z.string().optional() }),
+      z.object({
+        name: z.string(),
+        title: z.string(),
+        isQueued: z.boolean(),
+        job: z.string().optional(),
+        isOutdated: z.boolean().optional(),
+      }),
     ),
   },
-  /** How many processes of the person's instance were killed for lack of memory since it started or moved. */
+  /** How many processes of the person's instance were killed for lack of memory since it started or moved, and whether it needs a restart. */
   'application.memoryKills': {
     policy: { rights: 'person', retry: 'safe', route: 'link', feature: 'logins' },
     tags: ['gateway', 'routine'],
     params: z.object({ name: ApplicationName, user: Person }),
-    result: z.object({ count: z.int() }),
+    result: z.object({ count: z.int(), isOutdated: z.boolean().optional() }),
   },
   /** Stops the person's instance. With `orAll`, a person who has none stops everybody's. */
   'application.stop': {

@@ -43,9 +43,19 @@ static bool open_pipes(int child_fds[STREAMS]) {
   return true;
 }
 
+/* The task may have started with an earlier version of the software environment than the session names. */
+static void unset_former_environment(char **variables) {
+  static const char LIST[] = "DRVS_ENVIRONMENT_VARIABLES=";
+  while (*variables && strncmp(*variables, LIST, sizeof LIST - 1) != 0) variables++;
+  const char *former = getenv("DRVS_ENVIRONMENT_VARIABLES");
+  char *names = *variables && former ? strdup(former) : NULL;
+  for (char *name; (name = strsep(&names, " "));) unsetenv(name);
+}
+
 /* The session's variables are added to those of the task. */
 static _Noreturn void run_shell(Command *command, const int child_fds[STREAMS]) {
   unsetenv("DRVS_LOGIN_KEY");
+  unset_former_environment(command->environment);
   for (char **variable = command->environment; *variable; variable++) putenv(*variable);
   if (!getenv("SHELL") || access(getenv("SHELL"), X_OK) < 0) setenv("SHELL", "/bin/sh", 1);
   if (is_terminal && getenv("SSH_CONNECTION")) setenv("SSH_TTY", ptsname(fds[STDOUT]), 1);

@@ -2,7 +2,7 @@ import type { CourseEnvironmentView, OperationView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { environmentRepository, environmentViews } from '../drvms/environments/environment.repository.js';
 import { EnvironmentExecutor } from '../drvms/environments/environment-executor.js';
-import { readSoftware, type Software } from '../drvms/environments/environment-requests.js';
+import type { Software } from '../drvms/environments/environment-requests.js';
 import { EnvironmentsService } from '../drvms/environments/environments.service.js';
 import { environmentOf, requireEnvironmentKind } from '../drvms/state/drvm-environment.js';
 import type { Prisma } from '../gen/client.js';
@@ -45,13 +45,13 @@ export class CourseEnvironmentService {
     const course = await this.courses.find(actor, reference, 'teach');
     requireNotOver(course);
     requireEnvironmentKind(drvmRequestOf(course).dvos);
-    const { packages } = await readSoftware(software);
+    const list = await this.environments.read(software);
     const name = await ownNameOf(this.database.unrestricted, course);
     return this.environments.startBuild(actor, {
       name,
       tenant: course.tenant,
       courseId: course.id,
-      requested: packages,
+      list,
     });
   }
 }

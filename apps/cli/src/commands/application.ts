@@ -44,7 +44,7 @@ export function registerApplication(program: Command, shell: Shell): void {
         {
           NAME: ({ name }) => name,
           TITLE: ({ title }) => title,
-          STATE: ({ state }) => state,
+          STATE: ({ state, isOutdated }) => (isOutdated ? `${state}, needs a restart` : state),
           JOB: ({ job }) => job ?? '-',
         },
         'no applications',

@@ -20,9 +20,12 @@ const withSoftware = (command: Command): Command =>
   command
     .argument(
       '[packages...]',
-      'of conda-forge, such as pandas, numpy=2.1 or R; the whole list, not only the new ones',
+      'of conda-forge, such as pandas, numpy=2.1 or R, or pip::NAME; the whole list, not only the new ones',
     )
-    .option('-f, --file <file>', 'an environment.yml instead of packages; - for standard input')
+    .option(
+      '-f, --file <file>',
+      'an environment.yml or requirements.txt instead of packages; - for standard input',
+    )
     .addOption(noWait());
 
 export function registerEnvironment(program: Command, shell: Shell): void {
@@ -31,10 +34,7 @@ export function registerEnvironment(program: Command, shell: Shell): void {
     .description('manage the software that linux DRVMs share');
 
   withSoftware(
-    environments
-      .command('build')
-      .description('build an environment from conda-forge, or its next version')
-      .argument('<name>'),
+    environments.command('build').description('build an environment, or its next version').argument('<name>'),
   )
     .option('--tenant <tenant>', 'the department (default: your own)')
     .action(

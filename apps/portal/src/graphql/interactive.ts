@@ -19,6 +19,7 @@ export const ApplicationsQuery = graphql(`
       title
       state
       job
+      isOutdated
     }
   }
 `);

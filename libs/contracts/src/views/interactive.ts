@@ -38,6 +38,7 @@ export const ApplicationView = z.object({
     .enum(['stopped', 'queued', 'running', 'unknown'])
     .describe("Of the caller's instance. It is `unknown` while the DRVM is suspended or does not respond"),
   job: z.string().nullable().describe('If that instance is a job'),
+  isOutdated: z.boolean().describe('The software environment has changed, and the instance needs a restart'),
 });
 export type ApplicationView = z.infer<typeof ApplicationView>;
 

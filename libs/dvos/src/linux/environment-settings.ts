@@ -17,6 +17,9 @@ const KERNELS: Record<KernelName, { title: string; language: string; command: st
   ir: { title: 'R', language: 'R', command: 'R" --slave -e "IRkernel::main()" --args' },
 };
 
+/** With `eval`, the names are split in zsh too, and whatever IFS is. */
+const UNSET_FORMER = `eval "unset DRVS_ENVIRONMENT_VARIABLES \${DRVS_ENVIRONMENT_VARIABLES-}"`;
+
 const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /** For any POSIX shell, also under `set -eu`. It replaces an earlier version, and keeps what precedes that in the PATH. */
@@ -28,13 +31,14 @@ unset drvs_bin
 `;
   const prefix = variables.DRVS_ENVIRONMENT;
   if (prefix === undefined)
-    return `${leave}[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
+    return `${leave}${UNSET_FORMER}\n[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
   const exports = Object.entries(variables).map(([name, value]) => `  export ${name}=${quoted(value)}\n`);
   return `${leave}case $PATH in
   *${PATH_ANCHOR}*) PATH=\${PATH%%${PATH_ANCHOR}*}${PATH_ANCHOR}${prefix}/bin:\${PATH#*${PATH_ANCHOR}} ;;
   *) PATH=${prefix}/bin:$PATH ;;
 esac
 if [ "\${DRVS_ENVIRONMENT-}" != ${prefix} ]; then
+  ${UNSET_FORMER}
 ${exports.join('')}fi
 `;
 }

@@ -32,14 +32,8 @@ export class EnvironmentBackups {
     const present = await this.describe(tenant.id, name);
     if (present?.packages.join() === packages.join()) return [];
     if (present) return [`the environment ${name} has other packages now than when the backup was made`];
-    const build = {
-      name,
-      tenant,
-      courseId: null,
-      requested: requested.map((spec) => ({ spec, line: null })),
-    };
     try {
-      await this.environments.startBuild(actor, { ...build, exact: packages });
+      await this.environments.rebuild(actor, tenant, { name, requested, packages });
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
       // The files matter more, and another restore may have started the same build.

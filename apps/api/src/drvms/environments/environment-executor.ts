@@ -1,4 +1,13 @@
-import { DrvsError, type EnvironmentFacts, msg, type OperationKind, packageName } from '@drvs/contracts';
+import {
+  DrvsError,
+  type EnvironmentFacts,
+  isOfPip,
+  joinMessages,
+  type Localizable,
+  msg,
+  type OperationKind,
+  packageName,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -25,10 +34,15 @@ import {
   EnvironmentDeletion,
   environmentSteps,
 } from './environment-steps.js';
-import { kernelsOf, linesOf, withKernels } from './package-list.js';
+import { pipName } from './package-entry.js';
+import { kernelsOf, withKernels, withLines } from './package-list.js';
 
 const LogChunk = z.object({ line: z.string() });
-const Unsolved = z.object({ unsolved: z.array(z.string()), areMissing: z.boolean() });
+const Unsolved = z.object({
+  unsolved: z.array(z.string()),
+  areMissing: z.boolean(),
+  isOfPip: z.boolean().optional(),
+});
 /** How long a node that is away is waited for. */
 const RETRY_MS = 60_000;
 /** The agent keeps to the time limit itself; this is for one that hangs. */
@@ -99,7 +113,7 @@ export class EnvironmentExecutor implements StepExecutor {
     context: OperationContext,
     signal: AbortSignal,
   ): Promise<StepOutcome> {
-    const { version, name, tenant, isRepair } = build;
+    const { version, name, tenant, isRepair, channels, platform } = build;
     const requested = build.requested.map(({ spec }) => spec);
     const maxMiB = await this.settings.get('images.maxMiB');
     const roomIn = (tx: Transaction): Promise<Room> => roomFor(tx, tenant.id, maxMiB, 'the environment');
@@ -113,6 +127,8 @@ export class EnvironmentExecutor implements StepExecutor {
       memoryMiB: await this.settings.get('images.buildMemoryMiB'),
     };
     const onChunk = (chunk: unknown): void => context.log(LogChunk.parse(chunk).line);
+    const pipIndex = (await this.settings.get('environments.pipIndex')) ?? undefined;
+    for (const notice of build.notices) context.log(`| ${notice}`);
     let facts: EnvironmentFacts | undefined;
     for (const node of build.nodes) {
       const agent = await this.links.reach(node.id, node.name);
@@ -121,7 +137,7 @@ export class EnvironmentExecutor implements StepExecutor {
       const packages = facts?.packages ?? build.exact ?? withKernels(requested);
       const options = { signal, onChunk, timeoutMs: timeoutMs + GRACE_MS };
       const reply = await agent
-        .call('environment.install', { version, packages, ...limits }, options)
+        .call('environment.install', { version, packages, channels, pipIndex, platform, ...limits }, options)
         .catch((error: unknown) => Promise.reject(explained(error, build, room)));
       facts = reply.result;
     }
@@ -165,22 +181,44 @@ export class EnvironmentExecutor implements StepExecutor {
 }
 
 /** Adds what only the API knows: the lines of the file, and the limit that was passed. */
-function explained(error: unknown, { requested, exact }: EnvironmentBuild, room: Room | null): unknown {
+function explained(error: unknown, build: EnvironmentBuild, room: Room | null): unknown {
   if (!(error instanceof DrvsError)) return error;
   if (room && error.details?.maxBytes === room.bytes) return room.exceeded();
   const found = Unsolved.safeParse(error.details).data;
   if (found === undefined) return error;
+  const { requested, exact, channels, leftOutChannels } = build;
+  const ofPip = found.isOfPip === true;
   const names = found.unsolved.map(
-    (name) => (exact ?? requested.map(({ spec }) => spec)).find((spec) => packageName(spec) === name) ?? name,
+    (name) =>
+      (exact ?? requested.map(({ spec }) => spec)).find(
+        (spec) => isOfPip(spec) === ofPip && packageName(spec) === (ofPip ? pipName(name) : name),
+      ) ?? name,
   );
-  const cause = found.areMissing
-    ? msg`conda-forge has no ${names.join(', ')} for Linux`
-    : msg`these packages conflict: ${names.join(', ')}`;
-  const lines = linesOf(requested.filter(({ spec }) => names.includes(spec)).map(({ line }) => line));
-  return new DrvsError('InvalidInput', lines === '' ? cause : msg`${cause} (lines: ${lines})`, {
-    hint: found.areMissing
-      ? 'Nothing was changed. Check the names and versions, or remove them. Packages of R begin with r-, as in r-ggplot2.'
-      : "Nothing was changed. Remove or loosen their versions; the build's log has the details.",
+  const listed = names.join(', ');
+  const [cause, remedy]: [Localizable, Localizable] = !found.areMissing
+    ? [
+        msg`these packages conflict: ${listed}`,
+        msg`Nothing was changed. Remove or loosen their versions; the build's log has the details.`,
+      ]
+    : ofPip
+      ? [
+          msg`the site's index has no ${listed} for this Python`,
+          msg`Nothing was changed. Check the name and the version. An old release may need an old Python: add a line such as python=3.11.`,
+        ]
+      : [
+          msg`${channels.join(' + ')} has no ${listed} for Linux`,
+          msg`Nothing was changed. Check the names and versions, or remove them. Packages of R begin with r-, as in r-ggplot2.`,
+        ];
+  const aboutChannels =
+    ofPip || leftOutChannels.length === 0
+      ? []
+      : [
+          msg`These channels were left out: ${leftOutChannels.join(', ')}.`,
+          msg`A supra-administrator allows channels in the setting environments.channels.`,
+        ];
+  const entries = requested.filter(({ spec }) => names.includes(spec));
+  return new DrvsError('InvalidInput', withLines(cause, entries), {
+    hint: joinMessages([remedy, ...aboutChannels], ' '),
     details: found,
   });
 }

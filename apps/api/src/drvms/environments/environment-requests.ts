@@ -4,7 +4,8 @@ import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import { type PackageList, readEnvironmentFile, readPackages } from './package-list.js';
+import { readEnvironmentFile } from './environment-file.js';
+import { type PackageList, readPackages, type Sources } from './package-list.js';
 
 const MAX_FILE_KIB = 128;
 
@@ -18,12 +19,14 @@ const SOFTWARE = {
     .array(z.string().max(1_000))
     .max(MAX_ENVIRONMENT_PACKAGES)
     .optional()
-    .describe('Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base'),
+    .describe(
+      'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, and pip::NAME is a package of pip',
+    ),
   file: z
     .base64()
     .max(Math.ceil((MAX_FILE_KIB * 1024) / 3) * 4, 'an environment file has at most 128 KiB')
     .optional()
-    .describe('Instead of packages: an environment.yml in base64'),
+    .describe('Instead of packages: an environment.yml or a requirements.txt, in base64'),
 };
 const hasOneSource = ({ packages, file }: { packages?: unknown; file?: unknown }): boolean =>
   (packages === undefined) !== (file === undefined);
@@ -50,5 +53,7 @@ export const EnvironmentChoice = z.strictObject({
 });
 export type EnvironmentChoice = z.infer<typeof EnvironmentChoice>;
 
-export const readSoftware = async ({ packages = [], file }: Software): Promise<PackageList> =>
-  file === undefined ? readPackages(packages) : readEnvironmentFile(decodeText(Buffer.from(file, 'base64')));
+export const readSoftware = ({ packages = [], file }: Software, sources: Sources): PackageList =>
+  file === undefined
+    ? readPackages(packages, sources)
+    : readEnvironmentFile(decodeText(Buffer.from(file, 'base64')), sources);

@@ -1,4 +1,4 @@
-import type { OperationKind } from '@drvs/contracts';
+import { DEFAULT_CHANNEL, type OperationKind, Platform } from '@drvs/contracts';
 import { z } from 'zod';
 import { once, type PlannedStep, stepsOf } from '../../operations/operation-plan.js';
 
@@ -11,6 +11,11 @@ export const EnvironmentBuild = z.object({
   /** The course that gets the environment. */
   courseId: z.string().nullable(),
   requested: z.array(z.object({ spec: z.string(), line: z.int().nullable() })),
+  channels: z.array(z.string()).default([DEFAULT_CHANNEL]),
+  leftOutChannels: z.array(z.string()).default([]),
+  /** For the log. */
+  notices: z.array(z.string()).default([]),
+  platform: Platform.default({}),
   /** The packages of an earlier installation, which is repeated. */
   exact: z.array(z.string()).optional(),
   /** The version is recorded already, and is installed where a pool lacks it. */

@@ -1,9 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import {
+  channelOf,
+  DEFAULT_CHANNEL,
   type DrvmView,
   DrvsError,
   type EnvironmentPlanView,
   type EnvironmentView,
+  isOfPip,
   msg,
   type OperationView,
   type Page,
@@ -22,6 +25,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { noticeFields } from '../../platform/http/error-summary.js';
 import { keyset } from '../../platform/http/paging.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
 import { imageNodes } from '../images/image-nodes.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { requireEnvironment } from '../state/drvm-environment.js';
@@ -35,12 +39,20 @@ import {
   usersOf,
 } from './environment.repository.js';
 import {
+  commonPlatform,
+  compareVersions,
+  NodePlatform,
+  ofMainArchitecture,
+  platformOfExact,
+} from './environment-platform.js';
+import {
   type BuildEnvironment,
   type EnvironmentQuery,
   readSoftware,
   type Software,
 } from './environment-requests.js';
 import type { EnvironmentBuild } from './environment-steps.js';
+import type { PackageList } from './package-list.js';
 
 /** Per department. Builds use a node's CPU and disk beside what the ledger allocates. */
 const MAX_IN_PROGRESS = 4;
@@ -48,8 +60,9 @@ const MAX_IN_PROGRESS = 4;
 const MAX_VERSIONS = 100;
 const MAX_NAMED = 10;
 const SINCE_RELEASE = '0.4.0';
+const PIP_SINCE_RELEASE = '0.5.0';
 
-type NewBuild = Pick<EnvironmentBuild, 'name' | 'tenant' | 'courseId' | 'requested' | 'exact'>;
+type NewBuild = Pick<EnvironmentBuild, 'name' | 'tenant' | 'courseId' | 'exact'> & { list: PackageList };
 
 /** The software environments of departments. */
 @Injectable()
@@ -59,7 +72,15 @@ export class EnvironmentsService {
     private readonly operations: OperationsService,
     private readonly specs: SpecPush,
     private readonly audit: AuditService,
+    private readonly settings: SettingsService,
   ) {}
+
+  async read(software: Software): Promise<PackageList> {
+    return readSoftware(software, {
+      channels: await this.settings.get('environments.channels'),
+      hosts: await this.settings.get('environments.sourceHosts'),
+    });
+  }
 
   async list(actor: Actor, query: EnvironmentQuery): Promise<Page<EnvironmentView>> {
     requirePermission(actor, 'image:read');
@@ -85,7 +106,7 @@ export class EnvironmentsService {
   /** Reads the list or the file; conda-forge is not asked. */
   async plan(actor: Actor, software: Software): Promise<EnvironmentPlanView> {
     requirePermission(actor, 'image:read');
-    const { packages, notices } = await readSoftware(software);
+    const { packages, notices } = await this.read(software);
     return { packages: packages.map(({ spec }) => spec), ...noticeFields(notices) };
   }
 
@@ -101,8 +122,7 @@ export class EnvironmentsService {
     }
     const tenant = await readTenant(this.database, actor, reference);
     await requireAllowedDvos(this.database.unrestricted, actor, tenant, 'linux');
-    const { packages } = await readSoftware(software);
-    return this.startBuild(actor, { name, tenant, courseId: null, requested: packages });
+    return this.startBuild(actor, { name, tenant, courseId: null, list: await this.read(software) });
   }
 
   /** Installs the current version again, with the same packages and path, in every pool that lacks it. */
@@ -114,19 +134,40 @@ export class EnvironmentsService {
       orderBy: { number: 'desc' },
     });
     const tenant = await readTenant(this.database, actor, tenantId);
-    return this.startBuild(
-      actor,
-      { name, tenant, courseId: null, requested: [], exact: current.packages },
-      current.id,
-    );
+    return this.rebuild(actor, tenant, { name, requested: [], packages: current.packages }, current.id);
+  }
+
+  /** Installs exactly the packages of an earlier installation. The caller has checked the actor's rights. */
+  async rebuild(
+    actor: Actor,
+    tenant: NewBuild['tenant'],
+    { name, requested, packages: exact }: Pick<EnvironmentView, 'name' | 'requested' | 'packages'>,
+    repaired?: string,
+  ): Promise<OperationView> {
+    const others = [...new Set(exact.flatMap((spec) => channelOf(spec) ?? []))];
+    const allowed = await this.settings.get('environments.channels');
+    const refused = others.filter((channel) => !allowed.includes(channel));
+    if (refused.length > 0) {
+      throw new DrvsError(
+        'StateConflict',
+        msg`it has packages of channels that the site does not allow: ${refused.join(', ')}`,
+        {
+          hint: 'A supra-administrator allows channels in the setting environments.channels.',
+        },
+      );
+    }
+    const packages = requested.map((spec) => ({ spec, line: null }));
+    const list = { packages, channels: [DEFAULT_CHANNEL, ...others], leftOutChannels: [], notices: [] };
+    return this.startBuild(actor, { name, tenant, courseId: null, list, exact }, repaired);
   }
 
   /**
    * The caller has checked the actor's rights.
    * @param repaired the id of a recorded version
    */
-  async startBuild(actor: Actor, build: NewBuild, repaired?: string): Promise<OperationView> {
+  async startBuild(actor: Actor, { list, ...build }: NewBuild, repaired?: string): Promise<OperationView> {
     const { name, tenant } = build;
+    const packages = list.packages.map(({ spec }) => spec);
     const [kind, subject, tenantId] = ['environment.build', `environment/${name}`, tenant.id] as const;
     // An earlier release would start tasks without the environment.
     await requireLinuxRelease(
@@ -134,16 +175,28 @@ export class EnvironmentsService {
       SINCE_RELEASE,
       (old) => msg`${old} runs a release without software environments`,
     );
+    if ((build.exact ?? packages).some((spec) => isOfPip(spec) || channelOf(spec)))
+      await requireLinuxRelease(
+        this.database.unrestricted,
+        PIP_SINCE_RELEASE,
+        (old) => msg`${old} runs a release that installs only packages of conda-forge`,
+      );
     const ofSite = { tenantId, environment: name, request: { path: ['accounts'], equals: 'site' } };
     if (!repaired && (await this.database.unrestricted.drvm.count({ where: ofSite })) > 0)
       requireSiteAuthority(actor);
+    const { nodes, platform } = await buildersOf(this.database.unrestricted, packages);
     const params: EnvironmentBuild = {
       ...build,
+      requested: list.packages,
+      channels: list.channels,
+      leftOutChannels: list.leftOutChannels,
+      notices: list.notices.map(String),
+      platform: build.exact ? platformOfExact(platform, repaired !== undefined) : platform,
       tenant: { id: tenantId, name: tenant.name },
       // Other departments' tasks can enter the folder of versions, so its name must not be guessable.
       version: repaired ?? randomUUID(),
       isRepair: repaired !== undefined,
-      nodes: await imageNodes(this.database.unrestricted),
+      nodes,
     };
     const operationId = await this.database.system(async (tx) => {
       await lockTenant(tx, tenantId);
@@ -154,7 +207,6 @@ export class EnvironmentsService {
           hint: 'Ask an administrator for a new environment.',
         });
       }
-      const packages = build.requested.map(({ spec }) => spec);
       return this.operations.startAudited(tx, { kind, subject, tenantId, params, actor }, { packages });
     });
     return this.operations.show(actor, operationId);
@@ -211,6 +263,32 @@ export class EnvironmentsService {
     await Promise.all(drvm.slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
     return drvmViewOf(drvm);
   }
+}
+
+/** Nodes that are off count too. The oldest glibc is preferred, because pip links what it compiles with the builder's. */
+async function buildersOf(
+  tx: Transaction,
+  specs: readonly string[],
+): Promise<Pick<EnvironmentBuild, 'nodes' | 'platform'>> {
+  const rows = await tx.node.findMany({
+    where: { foundTraits: { has: 'dvos:linux' } },
+    select: { id: true, inventory: true },
+    orderBy: { id: 'asc' },
+  });
+  const served = ofMainArchitecture(
+    rows.flatMap(({ id, inventory }) => {
+      const found = NodePlatform.safeParse(inventory).data;
+      return found ? { id, ...found } : [];
+    }),
+  );
+  const glibcs = new Map(served.map(({ id, libraries }) => [id, libraries?.glibc]));
+  const nodes = await imageNodes(
+    tx,
+    (a, b) =>
+      Number(glibcs.has(b.id)) - Number(glibcs.has(a.id)) ||
+      compareVersions(glibcs.get(a.id), glibcs.get(b.id)),
+  );
+  return { nodes, platform: commonPlatform(served, specs) };
 }
 
 async function requireTurn(

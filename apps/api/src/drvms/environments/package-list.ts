@@ -1,14 +1,17 @@
-/** Reads what a person asks for: a list of packages, or an `environment.yml` from any operating system. It does no I/O. */
+/** Makes the list of what a person asks for, with notices of what is left out. It does no I/O. */
 import {
+  DEFAULT_CHANNEL,
   DrvsError,
+  isOfPip,
+  joinMessages,
   type KernelName,
   type Localizable,
   MAX_ENVIRONMENT_PACKAGES,
   msg,
-  PackageSpec,
+  PIP_PREFIX,
   packageName,
 } from '@drvs/contracts';
-import { isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
+import { condaEntry, type Entry, type Omission, type Problem } from './package-entry.js';
 
 export interface RequestedPackage {
   spec: string;
@@ -18,162 +21,196 @@ export interface RequestedPackage {
 
 export interface PackageList {
   packages: RequestedPackage[];
+  /** All that may be used, in falling order of priority. */
+  channels: string[];
+  /** Channels that were asked for, and that the site does not allow. */
+  leftOutChannels: string[];
   notices: Localizable[];
 }
 
-const MAX_LINES_NAMED = 12;
+/** What the site allows besides conda-forge and its index of pip. */
+export interface Sources {
+  channels?: readonly string[];
+  hosts?: readonly string[];
+}
+
+export interface ReadEntry extends Entry {
+  text: string;
+  line: number | null;
+}
+
+const MAX_LINES_IN_NOTICE = 12;
+const MAX_TEXTS_NAMED = 5;
 const MAX_QUOTED_LENGTH = 80;
-/** Exports from Windows and macOS list these, and Linux has no use for them. */
-const OTHER_SYSTEMS =
-  /^(vc|vc\d+_runtime|vcomp\d+|vs\d+_runtime|ucrt|icc_rt|libwinpthread|pthreads-win32|(msys2|m2w64|m2)-.+|pywin32(-ctypes|-on-windows)?|pywinpty|winpty|win_inet_pton|wincertstore|win32_setctime|pyreadline3?|comtypes|(console|powershell)_shortcut|khronos-opencl-icd-loader|appnope|appscript|applaunchservices|python\.app|pyobjc-.+|libcxx(abi|-devel)?|libgfortran|(cctools|ld64|sigtool|tapi)|.+_(osx|win)-(64|arm64))$/;
 /** Kernels come with their language. */
 const KERNEL_PACKAGES: Record<KernelName, readonly string[]> = {
   python3: ['python', 'pip', 'ipykernel'],
   ir: ['r-base', 'r-irkernel'],
 };
 
-export const linesOf = (lines: readonly (number | null)[]): string => {
-  const known = lines.filter((line) => line !== null);
-  return known.slice(0, MAX_LINES_NAMED).join(', ') + (known.length > MAX_LINES_NAMED ? ', …' : '');
+const OMISSIONS: Record<Omission, Localizable> = {
+  system: msg`packages for Windows or macOS are left out`,
+  build: msg`exact build strings are dropped, since each belongs to one system; versions, and variants such as MPI or CUDA, are kept`,
+  option: msg`options of pip are not used`,
+  hash: msg`hashes are not checked`,
 };
 
+const PROBLEMS: Record<Problem, { cause(texts: string): Localizable; remedy: Localizable }> = {
+  syntax: {
+    cause: (texts) => msg`${texts} is not a package`,
+    remedy: msg`Write a name, and optionally a version: pandas, scipy>=1.13 or numpy==2.1.`,
+  },
+  path: {
+    cause: (texts) => msg`${texts} names a local path`,
+    remedy: msg`Name the package instead; \`pip list --format=freeze\` writes no paths.`,
+  },
+  url: {
+    cause: (texts) => msg`${texts} names a URL that cannot be used`,
+    remedy: msg`Only pip takes URLs, which begin with https or git+https, and have no password.`,
+  },
+  index: {
+    cause: (texts) => msg`${texts} names another index`,
+    remedy: msg`Remove the index: packages of pip come from the site's.`,
+  },
+  file: {
+    cause: (texts) => msg`${texts} names another file`,
+    remedy: msg`Put the lines of that file in its place.`,
+  },
+};
+
+/** Adds the lines of a file to a message. */
+export function withLines(
+  text: Localizable,
+  entries: readonly { line: number | null }[],
+  max = Number.POSITIVE_INFINITY,
+): Localizable {
+  const lines = [...new Set(entries.flatMap(({ line }) => line ?? []))].sort((a, b) => a - b);
+  if (lines.length === 0) return text;
+  return msg`${text} (lines: ${lines.slice(0, max).join(', ') + (lines.length > max ? ', …' : '')})`;
+}
+
+const condaNames = (specs: readonly string[]): string[] =>
+  specs.filter((spec) => !isOfPip(spec)).map(packageName);
+
 export const kernelsOf = (specs: readonly string[]): KernelName[] =>
-  specs.some((spec) => packageName(spec).startsWith('r-')) ? ['python3', 'ir'] : ['python3'];
+  condaNames(specs).some((name) => name.startsWith('r-')) ? ['python3', 'ir'] : ['python3'];
 
 /** With what the kernels need. */
 export function withKernels(specs: readonly string[]): string[] {
-  const names = new Set(specs.map(packageName));
+  const names = new Set(condaNames(specs));
   const needed = kernelsOf(specs).flatMap((kernel) => KERNEL_PACKAGES[kernel]);
   return [...specs, ...needed.filter((name) => !names.has(name))];
 }
 
 /** Each text may hold several packages, separated by spaces, commas or lines. */
-export function readPackages(texts: readonly string[]): PackageList {
+export function readPackages(texts: readonly string[], sources: Sources = {}): PackageList {
   const words = texts
     .flatMap((text) => text.split(/[\r\n]+/))
-    .map((line) => line.replace(/(^|\s)#.*/, '').replace(/^\s*- /, ''))
-    // A space or a comma beside an operator belongs to the version: `numpy >= 2, <3`.
-    .map((line) => line.replace(/\s+/g, ' ').replace(/ ?([=<>!~|]+) ?/g, '$1'))
-    .flatMap((line) => line.split(/[ ;]|,(?![=<>!~])/))
-    .filter((word) => word !== '');
-  return listOf(
-    words.map((text) => ({ text, line: null })),
-    [],
-    'packages',
-  );
+    .map((line) =>
+      line
+        .replace(/(^|\s)#.*/, '')
+        .replace(/\s+/g, ' ')
+        .replace(/^ ?(- )?/, ''),
+    )
+    .flatMap(wordsOf);
+  const entries = words.map((text) => ({ text, line: null, ...condaEntry(text, false) }));
+  return listOf(entries, sources, 'packages');
 }
 
-export async function readEnvironmentFile(text: string): Promise<PackageList> {
-  const lineCounter = new LineCounter();
-  const document = parseDocument(text, { lineCounter, schema: 'failsafe', prettyErrors: false });
-  const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
-  const [error] = document.errors;
-  if (error) {
-    throw invalid(msg`line ${lineAt(error.pos[0])} is not valid YAML: ${error.message}`, 'file', FILE_HINT);
-  }
-  const entriesOf = (node: unknown): { text: string | null; line: number; node: unknown }[] =>
-    (isSeq(node) ? node.items : []).map((item) => ({
-      text: isScalar(item) ? String(item.value) : null,
-      line: lineAt((item as { range?: number[] }).range?.[0]),
-      node: item,
-    }));
-  const section = (name: string): unknown =>
-    isMap(document.contents) ? document.get(name, true) : undefined;
-  if (!isSeq(section('dependencies')))
-    throw invalid('the file has no list `dependencies`', 'file', FILE_HINT);
-
-  const notices = channelNotices(entriesOf(section('channels')));
-  if (section('variables') !== undefined) notices.push('the section `variables` is not used');
-  const dependencies = entriesOf(section('dependencies'));
-  const ofPip = dependencies.flatMap(({ node }) => (isMap(node) ? entriesOf(node.get('pip', true)) : []));
-  if (ofPip.length > 0) {
-    throw invalid(
-      msg`these lines name packages of pip, and only conda-forge is used: ${linesOf(ofPip.map(({ line }) => line))}`,
-      'file',
-      'List them under `dependencies` by their names in conda-forge, or remove them. Each person can still run `pip install`.',
-    );
-  }
-  const packages = dependencies.filter(({ node }) => !(isMap(node) && node.has('pip')));
-  return listOf(
-    packages.map(({ text, line }) => ({ text: text ?? '…', line })),
-    notices,
-    'file',
-  );
+function wordsOf(line: string): string[] {
+  // A marker of pip, such as `; python_version < "3.12"`, has spaces.
+  if (line.startsWith(PIP_PREFIX) && /;.*["']/.test(line)) return [line];
+  // A space or a comma beside an operator belongs to the version: `numpy >= 2, <3`.
+  return line.replace(/ ?([=<>!~|]+) ?/g, '$1').match(/(?:\[[^[\]]*\]|,(?=[=<>!~])|[^ ;,])+/g) ?? [];
 }
 
-const FILE_HINT = 'Use a file as `conda env export --from-history` writes it.';
-
-const invalid = (message: Localizable, field: string, hint: Localizable): DrvsError =>
+export const invalid = (message: Localizable, field: string, hint: Localizable): DrvsError =>
   new DrvsError('InvalidInput', message, { field, hint });
 
-const isCondaForge = (channel: string): boolean =>
-  /(^|\/)conda-forge(\/(linux-64|noarch))?\/?$/.test(channel);
 /** Conda's own default, which most exports name without anybody having chosen it. */
 const isDefaults = (channel: string): boolean => /^defaults$|\/pkgs\/(main|r|msys2)\/?$/.test(channel);
 
-const otherChannel = (channel: string, line: number | null, field: string): DrvsError =>
-  invalid(
-    onLine(line, msg`the channel ${channel.slice(0, MAX_QUOTED_LENGTH)} cannot be used`),
-    field,
-    'Packages come from conda-forge only. Remove the channel; for software that conda-forge lacks, use an image.',
-  );
-
-const onLine = (line: number | null, text: Localizable): Localizable =>
-  line === null ? text : msg`line ${line}: ${text}`;
-
-function channelNotices(channels: readonly { text: string | null; line: number }[]): Localizable[] {
-  const others = channels.filter(({ text }) => text !== 'nodefaults' && !isCondaForge(text ?? ''));
-  const refused = others.find(({ text }) => !isDefaults(text ?? ''));
-  if (refused) throw otherChannel(refused.text ?? '…', refused.line, 'file');
-  if (others.length === 0) return [];
-  return [msg`conda-forge replaces the channel defaults (lines: ${linesOf(others.map(({ line }) => line))})`];
+/** A URL stands for the channel that its path ends in. */
+function usedChannel(written: string, allowed: readonly string[]): string | undefined {
+  if (isDefaults(written)) return DEFAULT_CHANNEL;
+  const path = `/${written.replace(/(\/(linux-64|noarch))?\/?$/, '')}`;
+  return [DEFAULT_CHANNEL, ...allowed].find((name) => path.endsWith(`/${name}`));
 }
 
-function listOf(
-  entries: readonly { text: string; line: number | null }[],
-  notices: Localizable[],
+/** Without the password that a URL may have. */
+const shortened = (text: string): string =>
+  text
+    .slice(0, 1_000)
+    .replace(/\/\/[^/\s]*@/, '//')
+    .slice(0, MAX_QUOTED_LENGTH)
+    .toWellFormed();
+
+const textsOf = (entries: readonly ReadEntry[]): string =>
+  entries
+    .slice(0, MAX_TEXTS_NAMED)
+    .map(({ text }) => `"${shortened(text.trim())}"`)
+    .join(', ') + (entries.length > MAX_TEXTS_NAMED ? ', …' : '');
+
+/** @throws DrvsError InvalidInput that names every entry which must change */
+export function listOf(
+  entries: readonly ReadEntry[],
+  { channels: allowed = [], hosts = [] }: Sources,
   field: string,
 ): PackageList {
-  if (entries.length > MAX_ENVIRONMENT_PACKAGES)
+  if (entries.filter(({ spec, problem }) => spec ?? problem).length > MAX_ENVIRONMENT_PACKAGES)
     throw invalid(
       msg`an environment has at most ${MAX_ENVIRONMENT_PACKAGES} packages`,
       field,
       'Remove some packages.',
     );
-  const all = entries.map(({ text, line }) => ({ ...specOf(text, line, field), line }));
-  const foreign = all.filter(({ spec, line }) => line !== null && OTHER_SYSTEMS.test(packageName(spec)));
-  const kept = all.filter((each) => !foreign.includes(each));
-  if (kept.length === 0) throw invalid('no package is named', field, 'For instance: pandas matplotlib R');
-  if (foreign.length > 0)
-    notices.push(
-      msg`packages for Windows or macOS are left out (lines: ${linesOf(foreign.map(({ line }) => line))})`,
-    );
-  if (kept.some(({ hadBuild }) => hadBuild))
-    notices.push('versions are kept, and build strings are dropped: each belongs to one system and channel');
-  const bySpec = new Map(kept.map(({ spec, line }) => [spec, { spec, line }]));
-  return { packages: [...bySpec.values()], notices };
+  requireNoProblem(entries, field);
+  const named = entries.flatMap(({ channel, spec, line }) =>
+    channel ? { channel, spec, line, used: usedChannel(channel, allowed) } : [],
+  );
+  // The channel of one package gets no priority for the others.
+  const ranked = named.filter(({ spec }) => spec === undefined);
+  const bySpec = new Map<string, RequestedPackage>();
+  const isForeign = ({ host }: Entry): boolean => host !== undefined && !hosts.includes(host);
+  const foreign = entries.filter(isForeign);
+  const leftOutUrls = msg`packages at URLs are left out, since the setting environments.sourceHosts lacks their hosts: ${textsOf(foreign)}`;
+  for (const entry of entries) {
+    const { spec: plain, channel, line } = entry;
+    if (plain === undefined || isForeign(entry)) continue;
+    const used = channel && usedChannel(channel, allowed);
+    const spec = used && used !== DEFAULT_CHANNEL ? `${used}::${plain}` : plain;
+    bySpec.set(spec, { spec, line });
+  }
+  if (bySpec.size === 0 && foreign.length > 0)
+    throw invalid(withLines(leftOutUrls, foreign), field, 'For instance: pandas matplotlib R');
+  if (bySpec.size === 0) throw invalid('no package is named', field, 'For instance: pandas matplotlib R');
+
+  const leftOut = named.filter(({ used }) => used === undefined);
+  const leftOutChannels = [...new Set(leftOut.map(({ channel }) => shortened(channel)))].slice(
+    0,
+    MAX_LINES_IN_NOTICE,
+  );
+  const notices: (readonly [Localizable, readonly { line: number | null }[]])[] = [
+    [msg`conda-forge replaces the channel defaults`, named.filter(({ channel }) => isDefaults(channel))],
+    [msg`channels that the site does not allow are left out: ${leftOutChannels.join(', ')}`, leftOut],
+    [leftOutUrls, foreign],
+    ...Object.entries(OMISSIONS).map(
+      ([kind, text]) => [text, entries.filter(({ omitted }) => omitted === kind)] as const,
+    ),
+  ];
+  return {
+    packages: [...bySpec.values()],
+    channels: [...new Set([...ranked.flatMap(({ used }) => used ?? []), DEFAULT_CHANNEL, ...allowed])],
+    leftOutChannels,
+    notices: notices.flatMap(([text, of]) => (of.length > 0 ? withLines(text, of, MAX_LINES_IN_NOTICE) : [])),
+  };
 }
 
-function specOf(text: string, line: number | null, field: string): { spec: string; hadBuild: boolean } {
-  const at = text.lastIndexOf('::');
-  const channel = text.slice(0, Math.max(0, at)).trim();
-  if (at >= 0 && !isCondaForge(channel) && !isDefaults(channel)) throw otherChannel(channel, line, field);
-  const written = text
-    .slice(at < 0 ? 0 : at + 2)
-    .trim()
-    .replace(/\s+/g, ' ')
-    .replace(/ ?([=<>!~|,]+) ?/g, '$1')
-    // `numpy 2.1 py_0` is conda's other way to write `numpy=2.1=py_0`.
-    .replaceAll(' ', '=');
-  const name = packageName(written).toLowerCase();
-  const [, version = written.slice(name.length), build] =
-    /^(==?[^=<>!~,|]+)=([\w.*+]+)$/.exec(written.slice(name.length)) ?? [];
-  const spec = (name === 'r' ? 'r-base' : name) + version;
-  if (PackageSpec.safeParse(spec).success && /^$|^([=<>!~]=?|==)[\d*]/.test(version))
-    return { spec, hadBuild: build !== undefined };
-  throw invalid(
-    onLine(line, msg`"${text.slice(0, MAX_QUOTED_LENGTH).toWellFormed()}" is not a package`),
-    field,
-    'Write its name in conda-forge, and optionally a version: pandas, numpy=2.1 or scipy>=1.13.',
+function requireNoProblem(entries: readonly ReadEntry[], field: string): void {
+  const groups = [...Map.groupBy(entries, ({ problem }) => problem)].flatMap(([problem, group]) =>
+    problem ? { ...PROBLEMS[problem], group } : [],
   );
+  if (groups.length === 0) return;
+  const causes = groups.map(({ cause, group }) => withLines(cause(textsOf(group)), group));
+  const remedies = groups.map(({ remedy }) => remedy);
+  throw invalid(joinMessages(causes, '; '), field, joinMessages(remedies, ' '));
 }

@@ -8,9 +8,13 @@ export type ImageNode = Pick<NodeSnapshot, 'id' | 'name'>;
 
 /**
  * One node of each storage pool, to work on images. The pool that most nodes have comes first; new images go there.
+ * @param compare puts better nodes first; a random one of the best is taken
  * @throws DrvsError NodeUnreachable
  */
-export async function imageNodes(tx: Transaction): Promise<[ImageNode, ...ImageNode[]]> {
+export async function imageNodes(
+  tx: Transaction,
+  compare: (a: ImageNode, b: ImageNode) => number = () => 0,
+): Promise<[ImageNode, ...ImageNode[]]> {
   const poolOf = ({ traits = [] }: NodeSnapshot) => traits.find((trait) => trait.startsWith('pool:')) ?? '';
   const capable = (await clusterSnapshot(tx, undefined, Date.now(), [], [])).filter(
     (node) => node.traits?.includes('dvos:linux') && poolOf(node) !== '',
@@ -19,6 +23,7 @@ export async function imageNodes(tx: Transaction): Promise<[ImageNode, ...ImageN
     .sort((a, b) => b.length - a.length)
     .map((nodes) => nodes.filter(({ state }) => state === 'up'))
     .filter((nodes) => nodes.length > 0)
+    .map((nodes) => nodes.sort(compare).filter((node) => compare(node, nodes[0]!) === 0))
     .map((nodes) => nodes[randomInt(nodes.length)]!)
     .map(({ id, name }) => ({ id, name }));
   if (first) return [first, ...others];

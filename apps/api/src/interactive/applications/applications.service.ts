@@ -84,7 +84,7 @@ export class ApplicationsService {
     return [...new Map(all.map(({ name, title }) => [name, title]))].map(([name, title]) => {
       const own = instances?.find((each) => each.name === name);
       const state = own ? (own.isQueued ? 'queued' : 'running') : instances ? 'stopped' : 'unknown';
-      return { name, title, state, job: own?.job ?? null };
+      return { name, title, state, job: own?.job ?? null, isOutdated: own?.isOutdated === true };
     });
   }
 

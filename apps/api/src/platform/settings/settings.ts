@@ -1,4 +1,4 @@
-import { ROLES, SiteApplication } from '@drvs/contracts';
+import { ChannelName, ROLES, SiteApplication } from '@drvs/contracts';
 import { z } from 'zod';
 import { AddressRange } from './address-range.js';
 import { BackupSchedule, RepositorySetting, withoutCredentials } from './backup-settings.js';
@@ -271,6 +271,27 @@ export const SETTINGS = {
     schema: z.int().min(64).max(1_048_576),
     default: 2_048,
     about: 'memory limit of an image build, in MiB',
+  }),
+  'environments.channels': setting({
+    schema: z.array(ChannelName).max(20),
+    default: [],
+    about: 'the conda channels that software environments may use besides conda-forge, such as bioconda',
+  }),
+  'environments.sourceHosts': setting({
+    schema: z
+      .array(z.string().regex(/^[a-z0-9.-]{1,253}(:\d{1,5})?$/, 'expected HOST[:PORT], in lower case'))
+      .max(100),
+    default: [],
+    about: 'the hosts from whose archives and git repositories pip may install into software environments',
+  }),
+  'environments.pipIndex': setting({
+    schema: z
+      .url({ protocol: /^https?$/ })
+      .max(500)
+      .refine((url) => !/\/\/[^/]*@/.test(url), "a password belongs in the nodes' /etc/pip.conf")
+      .nullable(),
+    default: null,
+    about: "the index from which software environments get packages of pip; null: that of the nodes' pip",
   }),
   'network.addresses': setting({
     schema: AddressRange.nullable(),

@@ -1,5 +1,13 @@
 /** The arguments of micromamba, and what it prints. */
-import { DrvsError, environmentPrefix, MAX_ENVIRONMENT_PACKAGES, msg, PackageSpec } from '@drvs/contracts';
+import {
+  DEFAULT_CHANNEL,
+  DrvsError,
+  environmentPrefix,
+  MAX_ENVIRONMENT_PACKAGES,
+  msg,
+  PackageSpec,
+  type Platform,
+} from '@drvs/contracts';
 import { z } from 'zod';
 import { INSTALLER } from './sandbox.js';
 
@@ -10,18 +18,39 @@ const NOT_TAKEN =
   /^(PATH|HOME|PWD|OLDPWD|SHLVL|_|LC_ALL|CONDA_PREFIX|CONDA_BACKUP_\w*|xml_catalog_files_\w*)$/;
 
 export const createCommand = (
-  version: string,
+  { version, channels }: { version: string; channels: readonly string[] },
   packages: readonly string[],
   ...options: string[]
 ): string[] => [
-  ...[INSTALLER, 'create', '--yes', '--override-channels', '--channel', 'conda-forge'],
+  ...[
+    INSTALLER,
+    'create',
+    '--yes',
+    '--override-channels',
+    ...channels.flatMap((name) => ['--channel', name]),
+  ],
   ...['--prefix', environmentPrefix(version), ...options, ...packages],
 ];
+
+/** They replace what the solver would find on this node. */
+export const platformVariables = ({ microarchitecture, glibc, cuda }: Platform): NodeJS.ProcessEnv => ({
+  CONDA_OVERRIDE_ARCHSPEC: microarchitecture,
+  CONDA_OVERRIDE_GLIBC: glibc,
+  CONDA_OVERRIDE_CUDA: cuda,
+});
 
 const Solution = z.object({
   actions: z
     .object({
-      LINK: z.array(z.object({ name: z.string(), version: z.string(), build: z.string(), size: z.number() })),
+      LINK: z.array(
+        z.object({
+          name: z.string(),
+          version: z.string(),
+          build: z.string(),
+          size: z.number(),
+          channel: z.string().default(''),
+        }),
+      ),
     })
     .optional(),
   log_history: z.array(z.object({ level: z.string(), message: z.string() })).default([]),
@@ -32,7 +61,7 @@ export class Unsolvable extends DrvsError {
   /** @param report the solver's tree of reasons */
   constructor(readonly report: readonly string[]) {
     const roots = report.flatMap(
-      (line) => /^ {0,4}[├└]─ ([\w.+-]+)(.*)/.exec(line)?.slice(1).join('\n') ?? [],
+      (line) => /^ {0,4}[├└]─ (?:\S+::)?([\w.+-]+)(.*)/.exec(line)?.slice(1).join('\n') ?? [],
     );
     const names = (lines: string[]): string[] => [...new Set(lines.map((line) => line.split('\n')[0]!))];
     const missing = names(roots.filter((line) => line.includes('does not exist')));
@@ -49,6 +78,7 @@ export class Unsolvable extends DrvsError {
  */
 export function readSolution(
   output: string,
+  channels: readonly string[],
   failure?: string,
 ): { packages: string[]; downloadBytes: number } {
   const { actions, log_history: log } = Solution.catch({ log_history: [] }).parse(jsonOrNull(output));
@@ -60,18 +90,26 @@ export function readSolution(
     if (report !== undefined) throw new Unsolvable(report.split('\n'));
     throw unreachable(errors[0] ?? failure ?? 'it printed no solution');
   }
-  const packages = actions.LINK.map(({ name, version, build }) => `${name}=${version}=${build}`).sort();
-  if (packages.length > MAX_ENVIRONMENT_PACKAGES) {
-    throw new DrvsError(
-      'PayloadTooLarge',
-      msg`the environment needs ${packages.length} packages, and the limit is ${MAX_ENVIRONMENT_PACKAGES}`,
-      { hint: 'Remove some packages.' },
-    );
-  }
+  const packages = actions.LINK.map(({ name, version, build, channel }) => {
+    // It is a URL if the node has a mirror.
+    const path = `/${channel.replace(/\/(noarch|linux-\w+)$/, '')}`;
+    const other = channels.find((each) => each !== DEFAULT_CHANNEL && path.endsWith(`/${each}`));
+    return `${other ? `${other}::` : ''}${name}=${version}=${build}`;
+  });
   return {
-    packages: z.array(PackageSpec).parse(packages),
+    packages: lockOf(packages),
     downloadBytes: actions.LINK.reduce((sum, { size }) => sum + size, 0),
   };
+}
+
+/** The list that is recorded with a version. */
+export function lockOf(packages: readonly string[]): string[] {
+  if (packages.length <= MAX_ENVIRONMENT_PACKAGES) return z.array(PackageSpec).parse(packages).sort();
+  throw new DrvsError(
+    'PayloadTooLarge',
+    msg`the environment needs ${packages.length} packages, and the limit is ${MAX_ENVIRONMENT_PACKAGES}`,
+    { hint: 'Remove some packages.' },
+  );
 }
 
 export const unreachable = (reason: string): DrvsError =>
@@ -87,12 +125,14 @@ function jsonOrNull(text: string): unknown {
   }
 }
 
+/** For bash, with CONDA_PREFIX set. */
+export const ACTIVATE = `export PATH=$CONDA_PREFIX/bin:/usr/bin:/bin
+for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$script" ] || . "$script" >&2; done`;
+
 /** Prints the variables that the packages' activation scripts set, each ended by NUL. */
 export const activationCommand = (version: string): string[] => [
   ...['env', '-i', `CONDA_PREFIX=${environmentPrefix(version)}`, 'HOME=/tmp', 'bash', '-c'],
-  `export PATH=$CONDA_PREFIX/bin:/usr/bin:/bin
-for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$script" ] || . "$script" >&2; done
-/usr/bin/env -0`,
+  `${ACTIVATE}\n/usr/bin/env -0`,
 ];
 
 export const readVariables = (output: string): string[] =>

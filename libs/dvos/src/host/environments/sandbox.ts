@@ -20,7 +20,7 @@ const ENTER = `set -e; umask 022
 work=$1 draft=$2 parent=$3 installer=$4 uid=$5; shift 5
 mkdir -p "$work/root" "$work/tmp" && chown "$uid:$uid" "$work/tmp"
 mount -t tmpfs -o mode=755,size=1m tmpfs "$work/root" && cd "$work/root"
-mkdir -p dev proc tmp ".$parent"
+mkdir -p dev/shm proc tmp ".$parent"
 for name in bin etc lib lib32 lib64 sbin usr; do
   if [ -L "/$name" ]; then cp -P "/$name" .; elif [ -d "/$name" ]; then mkdir "$name"; mount --rbind "/$name" "$name"; fi
 done
@@ -29,6 +29,7 @@ if [ -f "$resolver" ] && [ ! -e ".$resolver" ]; then mkdir -p ".\${resolver%/*}"
 for name in null zero random urandom; do : >"dev/$name"; mount --bind "/dev/$name" "dev/$name"; done
 ln -s /proc/self/fd dev/fd
 : >.${INSTALLER}; mount --bind "$installer" .${INSTALLER}
+mount -t tmpfs -o size=64m tmpfs dev/shm
 mount -t proc proc proc; mount --bind "$work/tmp" tmp; mount --bind "$draft" ".$parent"
 chroot . setpriv --reuid "$uid" --regid "$uid" --clear-groups --no-new-privs -- "$@" || exit`;
 
@@ -41,11 +42,13 @@ export interface Sandbox {
   /** The node's micromamba. */
   installer: string;
   group: Cgroup;
+  /** Settings of the installers. */
+  variables: NodeJS.ProcessEnv;
 }
 
 /** The caller reads its standard output. */
 export function startInSandbox(sandbox: Sandbox, command: readonly string[], signal: AbortSignal): Child {
-  const { version, work, draft, installer, group } = sandbox;
+  const { version, work, draft, installer, group, variables } = sandbox;
   const places = [work, draft, dirname(environmentPrefix(version)), installer, String(INSTALLER_UID)];
   const [shell, ...args] = commandInGroup(group, [
     ...['setpriv', '--pdeathsig', 'KILL', '--'],
@@ -54,6 +57,7 @@ export function startInSandbox(sandbox: Sandbox, command: readonly string[], sig
   ]);
   const env = {
     ...downloadVariables(process.env),
+    ...variables,
     LC_ALL: 'C.UTF-8',
     HOME: '/tmp',
     MAMBA_ROOT_PREFIX: join('/tmp', 'mamba'),

@@ -3,19 +3,21 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { commandOf, reasonOf } from '@drvs/drvmm-core/host';
+import { COMPILE_BYTECODE } from '../../host/environments/bytecode.js';
 import { startChild } from '../../host/images/child.js';
 import { micromamba } from '../../host/programs.js';
 
 const INSTALL_TIMEOUT_MS = 30 * 60_000;
 /**
- * $1: the folder; $2: a draft beside it; then the installer's command. Of two nodes' renames one fails.
+ * $1: the folder; $2: a draft beside it; $3: a program for its Python; then the installer's command. Of two nodes' renames one fails.
  * Copies, because hard links would share their files with the node's package cache.
  * The kernel's own programs come first in its PATH, so that `!pip` installs for the notebook's Python.
  */
-const INSTALL = `folder=$1 draft=$2; shift 2; umask 022
+const INSTALL = `folder=$1 draft=$2 compile=$3; shift 3; umask 022
 [ -d "$folder" ] && exit
 trap 'rm -rf "$draft"' EXIT
 "$@" --always-copy --prefix "$draft" >&2 || exit
+[ ! -x "$draft/bin/python" ] || "$draft/bin/python" -I -c "$compile" >&2
 kernel=$draft/share/jupyter/kernels/python3/kernel.json
 [ ! -f "$kernel" ] || sed -i '1s|^{|{"env": {"PATH": "${APPLICATIONS_FOLDER}/'"\${folder##*/}"'/bin:\${PATH}"},|' "$kernel"
 chmod -R a+rX,go-w "$draft" && sync -f "$draft" || exit
@@ -45,7 +47,7 @@ async function install(folder: string, name: ApplicationName): Promise<void> {
     ...packages,
   ];
   const command = [installer, ...create, '--relocate-prefix', `${APPLICATIONS_FOLDER}/${name}`];
-  const args = ['-c', INSTALL, 'sh', folder, `${folder}.${randomUUID()}.part`, ...command];
+  const args = ['-c', INSTALL, 'sh', folder, `${folder}.${randomUUID()}.part`, COMPILE_BYTECODE, ...command];
   // The node's proxy and mirror settings apply.
   await startChild('sh', args, { env: process.env, timeout: INSTALL_TIMEOUT_MS }).done.catch(
     (error: unknown) => {

@@ -82,7 +82,9 @@ export class Applications {
       .find((task) => task.record.application === name && this.#isInstanceOf(task, user));
   }
 
-  list(user: string): { name: string; title: string; isQueued: boolean; job?: string }[] {
+  list(
+    user: string,
+  ): { name: string; title: string; isQueued: boolean; job?: string; isOutdated: boolean }[] {
     return this.deps.table
       .alive()
       .filter((task) => applicationOf(task) && this.#isInstanceOf(task, user))
@@ -93,8 +95,16 @@ export class Applications {
           title: titleOf(task),
           isQueued: job?.state === 'PENDING',
           job: job?.id,
+          isOutdated: this.isOutdated(task),
         };
       });
+  }
+
+  /** JupyterLab's new kernels get the current software environment, but its extensions, such as widgets, do not. */
+  isOutdated(task: Task | undefined): boolean {
+    const { application, environment } = task?.record ?? {};
+    const current = this.deps.spec().linux?.environment?.version ?? null;
+    return application === 'jupyterlab' && environment !== undefined && environment !== current;
   }
 
   #isInstanceOf(task: Task, user: string | undefined): boolean {

@@ -75,9 +75,10 @@ export class Interactive {
     'application.start': ({ name, user, isReload }) => this.#applications.start({ name, user }, isReload),
     'application.launch': (request) => this.#applications.start(request),
     'application.list': ({ user }) => this.#applications.list(user),
-    'application.memoryKills': ({ name, user }) => ({
-      count: this.#applications.find(name, user)?.usage?.memoryKills ?? 0,
-    }),
+    'application.memoryKills': ({ name, user }) => {
+      const task = this.#applications.find(name, user);
+      return { count: task?.usage?.memoryKills ?? 0, isOutdated: this.#applications.isOutdated(task) };
+    },
     'application.stop': ({ name, user, orAll }) =>
       this.#applications.stop(name, user, orAll).then(() => ({})),
   };

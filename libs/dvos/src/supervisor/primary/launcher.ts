@@ -161,6 +161,7 @@ export class Launcher {
       account,
       loginKey: request.loginKey,
       application: request.application,
+      environment: request.application ? (this.deps.spec().linux?.environment?.version ?? null) : undefined,
       siteApplication: request.siteApplication,
       applicationJob: request.applicationJob,
       container: request.container,

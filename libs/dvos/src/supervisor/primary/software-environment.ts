@@ -11,8 +11,11 @@ export const JUPYTER_FOLDER = '/etc/drvs/jupyter';
 export function softwareVariables(environment: EnvironmentSpec | undefined): Record<string, string> {
   if (!environment?.version) return {};
   const prefix = environmentPrefix(environment.version);
+  const own = Object.fromEntries(variablePairs(environment.variables));
   return {
-    ...Object.fromEntries(variablePairs(environment.variables)),
+    ...own,
+    // A shell or a kernel that changes to another version removes these first.
+    DRVS_ENVIRONMENT_VARIABLES: Object.keys(own).join(' '),
     CONDA_PREFIX: prefix,
     DRVS_ENVIRONMENT: prefix,
   };

@@ -78,6 +78,8 @@ export const TaskRecord = z.object({
   loginKey: z.string().optional(),
   /** The application that it serves. */
   application: z.string().optional(),
+  /** The version of the software environment with which that application has started; null for none. */
+  environment: z.uuid().nullable().optional(),
   /** Of an application of the site, as it was defined when this instance started. */
   siteApplication: z
     .object({ title: z.string(), port: z.int(), startSeconds: z.int().optional() })

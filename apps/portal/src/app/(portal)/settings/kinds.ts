@@ -87,7 +87,8 @@ export function settingOf(key: string, json: string): Setting {
   if (key === 'network.addresses') return { kind: 'addresses', value: value as AddressRange | null };
   if (key === 'site.applications') return { kind: 'applications', value: value as SiteApplication[] };
   if (key.startsWith('site.')) return { kind: 'text', value: value as string | null };
-  if (key === 'signIn.portalUrl') return { kind: 'url', value: value as string | null };
+  if (key === 'signIn.portalUrl' || key === 'environments.pipIndex')
+    return { kind: 'url', value: value as string | null };
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };
   if (typeof value === 'number') return { kind: 'number', value };
   if (typeof value === 'boolean') return { kind: 'switch', value };

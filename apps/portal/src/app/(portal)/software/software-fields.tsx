@@ -12,7 +12,7 @@ import { Refusal } from '@/parts/refusal';
 import { Note } from '@/parts/small';
 import { softwareOf } from './software-input';
 
-/** Packages that are typed, or an environment.yml. What would be changed or refused shows before anything is built. */
+/** Packages that are typed, or a file of them. What would be changed or refused shows before anything is built. */
 export function SoftwareFields({
   requested = [],
   rows = 5,
@@ -43,7 +43,7 @@ export function SoftwareFields({
       <FileField
         name="file"
         label={t('file')}
-        accept=".yml,.yaml"
+        accept=".yml,.yaml,.txt"
         onChange={({ currentTarget: { form } }) => form && check(form)}
       />
       {hasFile && <Refusal error={error} isPreview />}

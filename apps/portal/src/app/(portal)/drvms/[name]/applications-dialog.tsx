@@ -64,7 +64,7 @@ export function ApplicationsDialog({
       <Form onSubmit={() => window.open(applicationHref(drvm, port), '_blank', 'noopener')}>
         {!data && <Awaited error={error} onRetry={refresh} height={88} />}
         {data?.applications.map((application) => {
-          const { title, state, job } = application;
+          const { title, state, job, isOutdated } = application;
           return (
             <Group key={application.name} gap="xs">
               <ApplicationButton drvm={drvm} application={application.name} title={title} />
@@ -94,6 +94,11 @@ export function ApplicationsDialog({
                 >
                   {t('stop')}
                 </Button>
+              )}
+              {isOutdated && (
+                <Text size="sm" w="100%" role="status">
+                  {t('outdated', { name: title })}
+                </Text>
               )}
             </Group>
           );
