@@ -142,8 +142,9 @@ describeAsRoot('A software environment', () => {
         expect((await build('lab::aligner')).error.hint).toMatch(/left out: lab\..*environments\.channels/);
       });
       test('a package that needs a newer glibc', () => expectRefusal(['future'], /future/));
-      test('a release that the index of pip lacks', () =>
-        expectRefusal(['python=0.3', 'pip::coursetools==9'], /index has no pip::coursetools==9 /));
+      labTest('a release that the index of pip lacks', () =>
+        expectRefusal(['python=0.3', 'pip::coursetools==9'], /index has no pip::coursetools==9 /),
+      );
       test("a build script that reads the node's files", async () => {
         await channel.publish({ name: 'curious', version: '1', code: `open('${stack.data}/stack.json')` });
         await expectRefusal(['python=0.3', 'pip::curious'], /could not install curious: FileNotFoundError/);

@@ -20,8 +20,13 @@ export const hardwareOf = ({
   cdrom = false,
 }: Partial<GuestHardware>): GuestHardware => ({ firmware, diskBus, networkCard, cdrom });
 
+export const MAX_GUEST_DISKS = 16;
+
 /** What a disk image needs of a guest. */
-export const DiskFacts = GuestHardware.extend({ virtualBytes: z.number().min(0) });
+export const DiskFacts = GuestHardware.extend({
+  virtualBytes: z.number().min(0).describe('Of all its disks'),
+  disks: z.int().min(2).optional().describe('Their number, if it has several'),
+});
 export type DiskFacts = z.infer<typeof DiskFacts>;
 
 export const MAX_USER_DATA_BYTES = 16_384;

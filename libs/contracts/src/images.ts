@@ -22,7 +22,7 @@ export type ImageFacts = z.infer<typeof ImageFacts>;
 
 export const ImageSource = z.discriminatedUnion('kind', [
   /** What `image.upload` has received under the image's id. */
-  z.object({ kind: z.literal('import') }),
+  z.object({ kind: z.literal('import'), fileName: z.string().optional() }),
   z.object({
     kind: z.literal('pull'),
     /** `host[:port]/path`. */

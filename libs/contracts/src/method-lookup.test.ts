@@ -31,7 +31,7 @@ test('each method has the expected rights', () => {
       archive.read archive.write
       container.connect container.status container.stop container.update
       device.move home.move memory.answer pool.usage system.suspend task.checkMoves
-      guest.connectScreen guest.control guest.copyDisk guest.growDisks guest.list guest.listSnapshots
+      guest.connectScreen guest.control guest.copyDisk guest.grow guest.growDisks guest.list guest.listSnapshots
       guest.skipShutdown guest.snapshot
       job.borrow job.offer job.dailyUsage job.export job.import job.projectCharges job.report
       job.list job.listUnfit job.pause job.planDrain job.requeueOn job.reserve job.save job.saved

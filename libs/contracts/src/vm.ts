@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { DrvsError } from './errors.js';
-import { GuestHardware, UserData } from './guest-hardware.js';
+import { GuestHardware, MAX_GUEST_DISKS, UserData } from './guest-hardware.js';
 import { TASK_HEADROOM_MIB } from './linux.js';
 import { msg } from './localizable/index.js';
 import type { ContainerContracts } from './method-contract.js';
@@ -70,6 +70,12 @@ export const guestName = (number: number): string => `guest${number}`;
 /** What a slice can give to guests and lenders. */
 export const vmRoomMiB = (sliceMiB: number): number => sliceMiB - DVOS_MEMORY_MIB - 2 * TASK_HEADROOM_MIB;
 
+/** What a guest gets of the memory that it is charged. Page tables and dirty bitmaps grow with the guest. */
+export const guestMemoryMiB = (chargedMiB: number): number =>
+  Math.max(0, chargedMiB - QEMU_MIB - Math.ceil(chargedMiB / 128));
+
+export const guestCpus = (cpuMilli: number): number => Math.min(255, Math.ceil(cpuMilli / 1000));
+
 export interface VmRoom {
   /** Of the slice. */
   index: number;
@@ -105,8 +111,7 @@ export function layOutGuests(rooms: readonly VmRoom[], spec: VmSpec, count = spe
   const lenders = spec.guests === 1 ? places.filter(({ guests }) => guests === 0) : [];
   return chosen.map(({ index, cpuMilli, freeMiB, guests }) => {
     const chargedMiB = Math.floor(freeMiB / guests);
-    // Page tables and dirty bitmaps grow with the guest.
-    const memoryMiB = Math.max(0, chargedMiB - QEMU_MIB - Math.ceil(chargedMiB / 128));
+    const memoryMiB = guestMemoryMiB(chargedMiB);
     if (memoryMiB < MIN_GUEST_MIB) {
       throw new DrvsError(
         'InsufficientResources',
@@ -117,8 +122,13 @@ export function layOutGuests(rooms: readonly VmRoom[], spec: VmSpec, count = spe
         },
       );
     }
-    const cpus = Math.min(255, Math.ceil(cpuMilli / guests / 1000));
-    return { index, cpus, memoryMiB, chargedMiB, shares: sharesOf(lenders, spec.memoryReplicas) };
+    return {
+      index,
+      cpus: guestCpus(cpuMilli / guests),
+      memoryMiB,
+      chargedMiB,
+      shares: sharesOf(lenders, spec.memoryReplicas),
+    };
   });
 }
 
@@ -151,7 +161,7 @@ export const GuestRow = z.object({
   localMemoryMiB: z.int(),
   remoteMemoryMiB: z.int().describe('On other slices; the guest uses it as swap'),
   pagingBytesPerSecond: z.number().describe('To and from its remote memory'),
-  diskGiB: z.number(),
+  diskGiB: z.number().describe('Of all its disks'),
   hasAgent: z.boolean().optional().describe('Commands, files and SSH through DRVS need the agent'),
   warning: z.string().optional().describe('Its last restart cut its power, or a setting has no effect'),
 });
@@ -174,10 +184,12 @@ export const DiskCopy = z.object({
   warnings: z.array(z.string()),
   hasAgent: z.boolean().optional(),
   hasFirmware: z.boolean().optional().describe('The guest has booted with UEFI, so the export has that part'),
+  disks: z.int().optional().describe('The number of disks, each of which is a download'),
 });
 export type DiskCopy = z.infer<typeof DiskCopy>;
 export const DiskPart = z.enum(['disk', 'firmware']);
 export type DiskPart = z.infer<typeof DiskPart>;
+export const DiskNumber = z.int().min(1).max(MAX_GUEST_DISKS);
 export const CopyOfGuest = z.object({ guest: z.string().max(100), copy: z.uuid() });
 export type CopyOfGuest = z.infer<typeof CopyOfGuest>;
 
@@ -200,6 +212,16 @@ export const GuestMethods = {
   'guest.growDisks': {
     policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
     params: z.object({ diskGiB: z.int() }),
+    result: z.object({ warnings: z.array(z.string()) }),
+  },
+  /** Adds CPUs and memory to the running guests, up to these sizes of their slices. An absent amount stays as it is. */
+  'guest.grow': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
+    params: z.object({
+      slices: z.array(
+        z.object({ node: z.string(), cpuMilli: z.int().optional(), memoryMiB: z.int().optional() }),
+      ),
+    }),
     result: z.object({ warnings: z.array(z.string()) }),
   },
   'guest.list': {
@@ -241,8 +263,11 @@ export const PoolDiskMethods = {
   'guest.listSnapshots': GuestMethods['guest.listSnapshots'],
   'guest.snapshot': GuestMethods['guest.snapshot'],
   'guest.copyDisk': GuestMethods['guest.copyDisk'],
-  /** The first chunk has `sizeBytes`, and the others have the file. The disk can be read once. */
-  'guest.readCopy': { params: CopyOfGuest.extend({ part: DiskPart }), result: z.object({}) },
+  /** The first chunk has `sizeBytes`, and the others have the file. A disk can be read once. `all` is a tar archive of the disks, with a size of 0. */
+  'guest.readCopy': {
+    params: CopyOfGuest.extend({ part: DiskPart.or(z.literal('all')), disk: DiskNumber.default(1) }),
+    result: z.object({}),
+  },
   'guest.removeCopy': { params: CopyOfGuest, result: z.object({}) },
 } as const;
 export const PoolDisksOwner = z.object({

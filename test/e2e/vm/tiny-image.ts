@@ -9,7 +9,7 @@ import { stack } from './site.js';
 const FILES = {
   'grub.cfg':
     'linux /vmlinuz root=/dev/vda1 rw console=ttyS0 quiet cryptomgr.notests fsck.mode=skip init=/bin/sh -- /rc\ninitrd /initrd.img\nboot\n',
-  rc: `mount -r -t vfat /dev/vdb1 /mnt; sh /mnt/setup; modprobe -a button evdev
+  rc: `mount -r -t vfat /dev/vd[b-z]1 /mnt; sh /mnt/setup; modprobe -a button evdev
 button=$(grep -l 'Power Button' /sys/class/input/event*/device/name | cut -d/ -f5); head -c 24 /dev/input/$button >/dev/null
 sh /home/at-shutdown; sync; echo o >/proc/sysrq-trigger; sleep infinity\n`,
   edits: 'write rc rc\ncd /boot/grub\nrm grub.cfg\nwrite grub.cfg grub.cfg\n',

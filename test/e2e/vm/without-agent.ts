@@ -9,6 +9,7 @@ import { labTest } from '../../support/lab.js';
 import { supervisorPidOf } from '../../support/linux-stack.js';
 import { pressKeys, writeCounterCd, writeCounterDisk } from './counter.js';
 import { create, drvs, guests, jails, local, show, stack, until, untilRunning, warningOf } from './site.js';
+import { packThreeDisks } from './three-disks.js';
 
 const SMALL = '--cpu 1 --memory 512Mi --shutdown-timeout 1s';
 const press = (keys, drvm = 'lab') => pressKeys(stack, drvm, keys);
@@ -110,6 +111,31 @@ export function withoutAgentTests() {
     expect(await drvs('image capture prepared lab --as-is')).toMatchObject({ disk: { diskBus: 'sata' } });
     expect(globSync(`${stack.data}/pool/drvms/*/work/**/*.qcow2`)).toEqual([]);
     await expect(create(`${SMALL} --image prepared`, 'copy')).rejects.toThrow('needs 2 GiB of disk');
+  });
+
+  test('keeps three disks through growth, a snapshot, a suspension, a backup and an export', async () => {
+    await drvs(`image import three ${await packThreeDisks(local('counter.raw'))} --tenant fisica`);
+    await create(
+      '--cpu 1 --memory 1Gi --nodes node2 --shutdown-timeout 1s --image three --disk-bus sata',
+      'three',
+    );
+    await press('+', 'three');
+    await drvs('drvm snapshot three --name one');
+    expect(await warningOf('drvm resize three cpu=2 memory=1300Mi')).toContain('has no agent to check');
+    await press('+', 'three');
+    await drvs('drvm suspend three');
+    await drvs('drvm resume three');
+    expect(await press('', 'three')).toEqual({ disk: 2, memory: 2 });
+    expect(await guests('three')).toMatchObject([{ cpus: 2, localMemoryMiB: 721 + 256 }]);
+    await drvs('backup create three');
+    await drvs('drvm restore three one --yes');
+    expect(await press('', 'three')).toEqual({ disk: 1, memory: 0 });
+    await drvs('backup restore three --yes');
+    expect(await press('', 'three')).toEqual({ disk: 2, memory: 0 });
+    await drvs(`guest export three --output ${local('three.qcow2')}`);
+    expect(await qemuImg('compare three-disk2.qcow2 data.raw')).toBe('Images are identical.\n');
+    expect(await qemuImg('info three-disk3.qcow2')).toContain('64 MiB');
+    await drvs('drvm delete three --yes');
   });
 
   labTest(

@@ -50,7 +50,7 @@ export function registerImage(program: Command, shell: Shell): void {
     .action(async (name: string, file: string, { tenant, wait }: CreateOptions) => {
       const archive = await archiveAt(shell, file);
       const operation = await shell.api.post('/images/import', {
-        query: { name, tenant },
+        query: { name, tenant, fileName: /[^/\\]*\.vmdk[^/\\]*$/i.exec(file)?.[0] },
         ...archive,
         retryMs: 0,
       });
@@ -202,7 +202,7 @@ const render = (view: ImageView): string =>
     ['Digest', view.digest],
     [
       'Size',
-      `${formatBytes(view.sizeBytes)}, ${view.disk ? `a ${view.disk.cdrom ? 'CD' : 'disk'} of ${formatBytes(view.disk.virtualBytes)}` : `${view.files} files`}`,
+      `${formatBytes(view.sizeBytes)}, ${view.disk ? `${view.disk.disks ? `${view.disk.disks} disks` : view.disk.cdrom ? 'a CD' : 'a disk'} of ${formatBytes(view.disk.virtualBytes)}` : `${view.files} files`}`,
     ],
     ['Hardware', view.disk ? hardwareText(view.disk) : null],
     ['Platform', `linux/${view.architecture}`],

@@ -15,6 +15,7 @@ export const ImagesQuery = graphql(`
           firmware
           cdrom
           virtualBytes
+          disks
         }
         drvms
         createdAt

@@ -63,6 +63,9 @@ for path in /sys/class/net/*; do
   fi
 done
 
+# Memory that was added before the guest rebooted itself.
+grep -lsx 0 /sys/devices/system/memory/memory*/online | while read -r path; do echo 1 >"$path"; done
+
 for path in /sys/block/vd*; do
   read -r serial <"$path/serial"
   [ "${serial%-*}" = drvs-memory ] || continue

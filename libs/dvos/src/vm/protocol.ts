@@ -8,7 +8,7 @@ export const JailName = z.string().regex(/^[a-z][0-9a-f]{10}$/);
 export const SocketName = z.string().regex(/^[a-z][0-9a-f]{10}\.[a-z]{3,6}$/);
 const Named = z.object({ name: JailName });
 const Slot = z.int().min(0).max(MAX_GUESTS);
-const Words = z.array(z.string().max(8_192)).min(1).max(512);
+const Words = z.array(z.string().max(8_192)).min(1).max(1_024);
 const Done = z.object({});
 
 /** A command runs without privileges, and sees only the DRVM's own files, so the agent need not understand it. */
@@ -22,6 +22,8 @@ export const VmServices = {
       machines: z.array(z.string()).optional(),
       vendor: z.string().optional(),
       addressBits: z.int().optional(),
+      /** It serves `vm.charge`. */
+      canGrow: z.boolean().optional(),
     }),
   },
   /** The files of OVMF that make up a flash image, in their order. */
@@ -31,6 +33,8 @@ export const VmServices = {
     params: Named.extend({ command: Words, memoryMiB: z.int().min(1), slot: Slot.optional() }),
     result: Done,
   },
+  /** Raises the memory of a process that runs. */
+  'vm.charge': { params: Named.extend({ memoryMiB: z.int().min(1) }), result: Done },
   /** Returns when it is gone, with its last message. */
   'vm.kill': { params: Named, result: z.object({ message: z.string() }) },
   'vm.list': { params: Done, result: z.array(Named.extend({ isRunning: z.boolean(), cpuMs: z.number() })) },

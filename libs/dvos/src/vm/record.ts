@@ -28,6 +28,18 @@ export type MemoryCopy = z.infer<typeof MemoryCopy>;
 const MemoryShare = z.object({ sizeMiB: z.int(), copies: z.array(MemoryCopy) });
 export type MemoryShare = z.infer<typeof MemoryShare>;
 
+/** What a guest has booted with, what it may grow to, and what was added. Only QEMU is sure to have the current lists. */
+export const Growth = z.object({
+  bootCpus: z.int(),
+  maxCpus: z.int(),
+  bootMemoryMiB: z.int(),
+  /** Absent if it has no memory slots. */
+  maxMemoryMiB: z.int().optional(),
+  cpus: z.array(z.object({ driver: z.string(), place: z.record(z.string(), z.int()) })),
+  dimms: z.array(z.object({ slot: z.int(), addr: z.number(), sizeMiB: z.int() })),
+});
+export type Growth = z.infer<typeof Growth>;
+
 /** A guest from its power-on to its power-off. */
 const Instance = z.object({
   qemu: Jail,
@@ -36,6 +48,10 @@ const Instance = z.object({
   cpus: z.int(),
   memoryMiB: z.int(),
   chargedMiB: z.int(),
+  /** Absent if it cannot grow. */
+  growth: Growth.optional(),
+  /** Their number; absent for one. */
+  disks: z.int().optional(),
   /** The pool supports O_DIRECT. */
   isDirect: z.boolean(),
   /** Absent if 0.3.0 booted the guest, which then has no screen. */
@@ -55,7 +71,10 @@ const GuestRecord = z.object({
   hasAgent: z.boolean().optional(),
   /** Its last QEMU ended with a node that was fenced, whose lock on the disk may remain. */
   wasFenced: z.boolean().optional(),
+  /** Of its first disk. */
   diskBytes: z.number().optional(),
+  /** Of its other disks. */
+  moreDiskBytes: z.array(z.number()).optional(),
   /** As in the spec when it last booted. */
   stops: z.int().optional(),
   /** By its own user. It stays off until it or the DRVM is restarted. */
@@ -87,6 +106,10 @@ export async function readGuestRecords(state: StateFolder): Promise<GuestRecord[
 export async function writeGuestRecords(state: StateFolder, guests: readonly GuestRecord[]): Promise<void> {
   await state.guard(() => replaceFile(state, join(state.path, FILE), JSON.stringify({ version: 1, guests })));
 }
+
+/** Empty before its first boot, and after a restore or a reset. */
+export const diskSizesOf = ({ diskBytes, moreDiskBytes = [] }: GuestRecord): number[] =>
+  diskBytes === undefined ? [] : [diskBytes, ...moreDiskBytes];
 
 export const newJail = (index: number): Jail => ({ index, name: `j${randomBytes(5).toString('hex')}` });
 export const mainSocket = ({ name }: Jail): string => `${name}.main`;

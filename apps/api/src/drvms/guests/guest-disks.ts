@@ -43,11 +43,11 @@ export class GuestDisks {
     ) as ContainerResult<M>;
   }
 
-  /** The stream fails unless it has the whole file. Reading the disk uses the copy up. */
+  /** The stream fails unless it has the whole file. Reading a disk uses its copy up. */
   read(
     drvm: DrvmRow,
     copy: CopyOfGuest,
-    part: DiskPart,
+    file: { part: DiskPart | 'all'; disk?: number },
     outer: AbortSignal,
   ): Promise<{ sizeBytes: number; bytes: Readable }> {
     const closed = new AbortController();
@@ -63,7 +63,7 @@ export class GuestDisks {
       this.#callPool(
         drvm,
         'guest.readCopy',
-        { ...copy, part },
+        { ...copy, ...file },
         { signal, onChunk, timeoutMs: Number.POSITIVE_INFINITY },
       ).then(
         () => bytes.end(),

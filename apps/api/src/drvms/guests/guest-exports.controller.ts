@@ -1,4 +1,4 @@
-import { CopyOfGuest, DiskCopy, DiskPart, requireFeature } from '@drvs/contracts';
+import { CopyOfGuest, DiskCopy, DiskNumber, DiskPart, requireFeature } from '@drvs/contracts';
 import { Get, Param, Put, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -17,6 +17,7 @@ import { GuestDisks } from './guest-disks.js';
 
 const DownloadQuery = z.object({
   part: DiskPart.default('disk').describe('`firmware` is the flash of a UEFI guest, with its variables'),
+  disk: z.coerce.number().pipe(DiskNumber).default(1).describe('Which of several disks'),
 });
 const problems = ['StateConflict', 'ContainerUnreachable', 'NodeUnreachable'] as const;
 
@@ -56,15 +57,24 @@ export class GuestExportsController {
     @Param('drvm') reference: string,
     @Param('guest') guest: string,
     @Param('id') copy: string,
-    @ParsedQuery(DownloadQuery) { part }: z.infer<typeof DownloadQuery>,
+    @ParsedQuery(DownloadQuery) { part, disk }: z.infer<typeof DownloadQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const drvm = await this.#find(actor, reference);
     const asked = CopyOfGuest.parse({ guest, copy });
-    await this.audit.record(actor, 'guest.export', `drvm/${drvm.name}`, drvm.tenantId, { guest, part });
-    const { sizeBytes, bytes } = await this.disks.read(drvm, asked, part, hangUpSignal(reply));
+    await this.audit.record(actor, 'guest.export', `drvm/${drvm.name}`, drvm.tenantId, {
+      guest,
+      part,
+      ...(disk > 1 && { disk }),
+    });
+    const { sizeBytes, bytes } = await this.disks.read(drvm, asked, { part, disk }, hangUpSignal(reply));
     await reply
-      .headers(attachmentHeaders(`${drvm.name}-${guest}.${part === 'disk' ? 'qcow2' : 'fd'}`, OCTET_STREAM))
+      .headers(
+        attachmentHeaders(
+          `${drvm.name}-${guest}${disk > 1 ? `-disk${disk}` : ''}.${part === 'disk' ? 'qcow2' : 'fd'}`,
+          OCTET_STREAM,
+        ),
+      )
       .header('content-length', sizeBytes)
       .send(bytes);
   }

@@ -36,6 +36,7 @@ export class ImageCapture {
         signal.throwIfAborted();
         const {
           isReady,
+          disks = 1,
           hasAgent = drvm.image === null,
           warnings,
         } = await this.disks.call(drvm, 'guest.copyDisk', copy);
@@ -49,7 +50,7 @@ export class ImageCapture {
             },
           );
         }
-        await upload((await this.disks.read(drvm, copy, 'disk', signal)).bytes);
+        await upload((await this.disks.read(drvm, copy, { part: disks > 1 ? 'all' : 'disk' }, signal)).bytes);
         return warnings;
       }
     } finally {

@@ -19,6 +19,15 @@ export const NewImage = z.strictObject({
 });
 export type NewImage = z.infer<typeof NewImage>;
 
+export const ImportImage = NewImage.extend({
+  fileName: z
+    .string()
+    .max(1_000)
+    .optional()
+    .describe('Only its name tells a -flat.vmdk of ESXi from a raw disk'),
+});
+export type ImportImage = z.infer<typeof ImportImage>;
+
 export const PullImage = NewImage.extend({
   reference: z.string().max(500).describe('HOST[:PORT]/PATH, and :TAG or @DIGEST'),
 }).meta({ example: { name: 'base', reference: 'registry.example.org/library/debian:12' } });

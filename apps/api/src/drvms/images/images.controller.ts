@@ -8,7 +8,7 @@ import { OCTET_STREAM, requireOctetStream } from '../../platform/http/binary-bod
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
-import { BuildImage, CaptureImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
+import { BuildImage, CaptureImage, ImageQuery, ImportImage, PullImage } from './image-requests.js';
 import { ImagesService } from './images.service.js';
 
 const problems = ['AlreadyExists', 'NodeUnreachable', 'NotFound', 'OperationUnderWay'] as const;
@@ -34,7 +34,7 @@ export class ImagesController {
   })
   async import(
     @CurrentActor() actor: Actor,
-    @ParsedQuery(NewImage) image: NewImage,
+    @ParsedQuery(ImportImage) image: ImportImage,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<OperationView> {

@@ -30,7 +30,14 @@ import { vmSpecOf } from '../state/vm-spec.js';
 import { findImage, imageRepository, imageViews, nameTaken, WITH_TENANT } from './image.repository.js';
 import { ImageExecutor, type ImageWork } from './image-executor.js';
 import { imageNodes } from './image-nodes.js';
-import type { BuildImage, CaptureImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
+import type {
+  BuildImage,
+  CaptureImage,
+  ImageQuery,
+  ImportImage,
+  NewImage,
+  PullImage,
+} from './image-requests.js';
 import { roomFor } from './image-room.js';
 import { uploadImage } from './image-upload.js';
 import { pullSourceOf } from './registry-reference.js';
@@ -76,7 +83,7 @@ export class ImagesService {
   /** Passes the archive to a node, piece by piece, and starts the operation that checks it. */
   async import(
     actor: Actor,
-    request: NewImage,
+    { fileName, ...request }: ImportImage,
     archive: AsyncIterable<Uint8Array>,
     announcedBytes: number,
     signal: AbortSignal,
@@ -88,7 +95,7 @@ export class ImagesService {
       await this.settings.get('images.maxMiB'),
     );
     if (announcedBytes > room.bytes) throw room.exceeded();
-    const work = await this.#workOf(request, tenant, { kind: 'import' }, '');
+    const work = await this.#workOf(request, tenant, { kind: 'import', fileName }, '');
     const agent = await this.links.reach(work.node.id, work.node.name);
     try {
       await uploadImage(await this.links.direct(agent), work.id, archive, room, signal);

@@ -2,6 +2,7 @@
 
 import { DrvsError, msg } from '@drvs/contracts';
 import type { ResizePlan } from '@drvs/policy';
+import type { ContainerParams } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
 import type { DrvmRow } from '../state/drvm-view.js';
@@ -54,5 +55,26 @@ export async function growGuestDisks(
     .then(
       ({ result }) => result.warnings,
       (error: Error) => [`the disks grow when the guests are next restarted: ${error.message}`],
+    );
+}
+
+/** @param slices with the amounts that have grown in total. @returns warnings */
+export async function growGuests(
+  links: AgentLinks,
+  drvm: SpecifiedDrvm,
+  slices: ContainerParams<'guest.grow'>['slices'],
+): Promise<string[]> {
+  if (vmSpecOf(drvm) === undefined) return [];
+  if (drvm.suspendedAt !== null)
+    return ['new CPUs and memory reach the guests when they are next restarted, not when they resume'];
+  if (drvm.wantedState !== 'running') return [];
+  const { nodeId: id, node } = primarySliceOf(drvm);
+  return links
+    .callContainer({ id, name: node.name }, drvm.id, 'guest.grow', { slices }, { timeoutMs: GROW_TIMEOUT_MS })
+    .then(
+      ({ result }) => result.warnings,
+      (error: Error) => [
+        `new CPUs and memory reach the guests when they are next restarted: ${error.message}`,
+      ],
     );
 }

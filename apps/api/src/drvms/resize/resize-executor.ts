@@ -1,4 +1,4 @@
-import type { OperationKind } from '@drvs/contracts';
+import type { OperationKind, ResourceAmounts } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -15,7 +15,7 @@ import { SliceChanges } from '../containers/slice-changes.js';
 import { takeIndex, writeTerms } from '../containers/slice-terms.js';
 import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
-import { GROW_TIMEOUT_MS, growGuestDisks } from './guest-resize.js';
+import { GROW_TIMEOUT_MS, growGuestDisks, growGuests } from './guest-resize.js';
 import { PrimaryLife, primaryLossSince } from './primary-loss.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
 import { changesOf, type ResizeChange } from './resize-work.js';
@@ -46,7 +46,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   }
 
   deadlineMs({ action, change }: ResizeStep): number {
-    if (change === undefined) return DEADLINE_MS[action] + GROW_TIMEOUT_MS;
+    if (change === undefined) return DEADLINE_MS[action] + 2 * GROW_TIMEOUT_MS;
     const memoryMiB = change.kind === 'remove' ? change.before.held.memoryMiB : 0;
     const beforeGiB = change.kind === 'add' ? 0 : change.before.held.diskGiB;
     const afterGiB = change.kind === 'resize' ? change.after.held.diskGiB : 0;
@@ -102,8 +102,20 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     const total = toAmounts(sumAmounts([...after, ...untouched.map(guaranteedOf)]));
     const nodes = drvm.slices.filter(({ id }) => !gone.has(id)).map(({ node }) => node.name);
     const former = changes.flatMap((change) => (change.kind === 'add' ? [] : [change.before.guaranteed]));
-    const hasMoreDisk = sumAmounts(after).diskGiB > sumAmounts(former).diskGiB;
-    const warnings = hasMoreDisk ? await growGuestDisks(links, drvm, total.diskGiB) : [];
+    const hasMore = (name: keyof ResourceAmounts): boolean =>
+      sumAmounts(after)[name] > sumAmounts(former)[name];
+    const warnings = hasMore('diskGiB') ? await growGuestDisks(links, drvm, total.diskGiB) : [];
+    if (hasMore('cpuMilli') || hasMore('memoryMiB')) {
+      const sizeOf = (node: string, { cpuMilli, memoryMiB }: ResourceAmounts) => ({
+        node,
+        ...(hasMore('cpuMilli') && { cpuMilli }),
+        ...(hasMore('memoryMiB') && { memoryMiB }),
+      });
+      const sizes = changes.flatMap((change) =>
+        change.kind === 'remove' ? [] : sizeOf(change.node, change.after.guaranteed),
+      );
+      warnings.push(...(await growGuests(links, drvm, sizes)));
+    }
     return {
       settle: async (tx) => {
         for (const change of changes) {

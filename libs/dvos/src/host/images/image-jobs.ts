@@ -143,7 +143,7 @@ export class ImageJobs {
         throw new DrvsError('NotFound', 'the uploaded archive is no longer on the node', {
           hint: 'Import it again.',
         });
-      const disk = await convertDisk(this.#uploadOf(id), job);
+      const disk = await convertDisk(this.#uploadOf(id), job, source.fileName);
       if (disk !== null) return disk;
       return runConverter(this.converterMain, createReadStream(this.#uploadOf(id)), folder, limits, signal);
     }

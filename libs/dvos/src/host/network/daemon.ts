@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { poll } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
@@ -53,6 +53,12 @@ export class Daemon {
       throw error;
     }
     writeFileSync(this.#file, JSON.stringify({ ...identity, key }));
+  }
+
+  /** The rename keeps a crash from losing the record of a process that runs. */
+  changeKey(key: string): void {
+    writeFileSync(`${this.#file}.part`, JSON.stringify({ ...this.#alive(), key }));
+    renameSync(`${this.#file}.part`, this.#file);
   }
 
   async stop(): Promise<void> {

@@ -23,6 +23,7 @@ import {
   ENCRYPTED_VXLAN_PORT,
   MOVED_MARK,
   RELAY_NETWORK,
+  TASK_MTU,
   TUNNEL,
   UPLINK,
   UPLINK_ADDRESS,
@@ -35,6 +36,8 @@ const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
 /** Matches a connection of a task to an open port of its own DRVM. */
 const HAIRPIN = `ct status dnat ct original ip saddr ${TASK_NETWORK}`;
 const NEW_OUTBOUND = `oifname { ${UPLINK}, ${CAMPUS} } ct state new`;
+/** Some guests, such as Windows, ignore the MTU that DHCP gives them. The kernel only ever lowers the option. */
+const CLAMP_SEGMENTS = `tcp flags & syn == syn tcp option maxseg size set ${TASK_MTU - 40}`;
 /** Only a vm slice has sockets for these (native/router). */
 const ROUTER_SERVICES = `iifname "task*" udp dport { 67, 123 } accept
     ip saddr ${TASK_NETWORK} ip daddr ${RELAY_NETWORK} meta l4proto tcp accept`;
@@ -100,6 +103,7 @@ table ip slice {
   }
   chain forward {
     type filter hook forward priority filter; policy drop
+    ${CLAMP_SEGMENTS}
     iifname ${ENCRYPTED} drop
     oifname ${ENCRYPTED} drop
     iifname ${TUNNEL} oifname ${TUNNEL} drop
@@ -175,6 +179,7 @@ table ip slice {
   }
   chain forward {
     type filter hook forward priority filter; policy drop
+    ${CLAMP_SEGMENTS}
     iifname ${ENCRYPTED} drop
     oifname ${ENCRYPTED} drop
     ${HAIRPIN} ct state new ct count over ${MAX_HAIRPIN_FLOWS} drop

@@ -3,7 +3,7 @@
 import { type DiskCopy, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import { type GuestDisk, guestStem, type RunScript } from './disk-set.js';
+import { DISK_FUNCTIONS, type GuestDisk, guestStem, type RunScript } from './disk-set.js';
 
 const FOLDER = '/pool/work/copies';
 const MAX_COPIES = 2;
@@ -18,20 +18,20 @@ export const copyFolder = (id: string): string => `${FOLDER}/${id}`;
 export const removeCopy = (run: RunScript, id: string): Promise<string> =>
   run('rm -rf "$1" "$1.part"', copyFolder(id));
 
-/** Copies the files beside the disk, and the disk too unless the guest runs. @param hasBooted a missing disk is then an error */
+/** Copies the files beside the disks, and the disks too unless the guest runs. @param expected fewer disks are an error */
 export async function copyFiles(
   { run, number, qmp }: GuestDisk,
   folder: string,
-  hasBooted: boolean,
+  expected: number,
 ): Promise<void> {
   const small = 'for file in "$1.firmware" "$1.identity"; do [ ! -e "$file" ] || cp "$file" "$2"; done';
-  const disk =
-    '[ ! -e "$1.qcow2" ] && [ "$3" = false ] || qemu-img convert -f qcow2 -O qcow2 "$1.qcow2" "$2/$(basename "$1").qcow2"';
+  const disks = `[ "$(disks_of "$1" | wc -l)" -ge "$3" ] || { echo 'its disk is missing from the storage pool' >&2; exit 1; }
+finish_restore "$1"; for file in $(disks_of "$1"); do qemu-img convert -f qcow2 -O qcow2 "$file" "$2/\${file##*/}"; done`;
   await run(
-    `true </pool/home; mkdir -p "$2"; ${small}; ${qmp ? '' : disk}`,
+    `${DISK_FUNCTIONS}true </pool/home; mkdir -p "$2"; ${small}; ${qmp ? '' : disks}`,
     guestStem(number),
     folder,
-    String(hasBooted),
+    expected,
   );
 }
 
@@ -58,7 +58,11 @@ export class DiskCopies {
       }
       const finished = await fill(`${folder}.part`);
       const files = await run('mv -T "$1.part" "$1"; ls "$1"', folder);
-      return { ...finished, hasFirmware: /\.firmware$/m.test(files) };
+      return {
+        ...finished,
+        hasFirmware: /\.firmware$/m.test(files),
+        disks: files.match(/\.qcow2$/gm)?.length,
+      };
     } catch (error) {
       await remove();
       throw error;

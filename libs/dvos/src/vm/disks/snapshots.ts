@@ -2,7 +2,7 @@
 
 import { DrvsError, guestName, msg } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
-import { diskPath, type GuestDisk, guestStem } from './disk-set.js';
+import { DISK_FUNCTIONS, diskNames, type GuestDisk, guestStem } from './disk-set.js';
 
 const MAX_SNAPSHOTS = 8;
 /** QEMU would take a name of digits for a snapshot's id. */
@@ -10,11 +10,15 @@ const SNAPSHOT_PREFIX = 'drvs:';
 const COPY =
   'copy() { [ -e "$1" ] || return 0; cp "$1" "$2.part"; sync "$2.part"; mv "$2.part" "$2"; }; copy';
 /** The scripts get the flash and its copy. */
-const ACTIONS = {
-  create: { flag: '-c', command: 'blockdev-snapshot-internal-sync', flash: `${COPY} "$1" "$2"` },
-  delete: { flag: '-d', command: 'blockdev-snapshot-delete-internal-sync', flash: 'rm -f "$2"' },
-  restore: { flag: '-a', command: undefined, flash: `${COPY} "$2" "$1"` },
-};
+const FLASH_SCRIPTS = { create: `${COPY} "$1" "$2"`, delete: 'rm -f "$2"', restore: `${COPY} "$2" "$1"` };
+const LIST = `${DISK_FUNCTIONS}true </pool/home; printf '['; comma=
+[ ! -e "$1.qcow2" ] || for file in $(disks_of "$1"); do printf "$comma"; comma=,; qemu-img info -U -f qcow2 --output json "$file"; done; echo ']'`;
+const RESTORE = `${DISK_FUNCTIONS}printf %s "$2" >"$1.part"; sync "$1.part"; mv "$1.part" "$1.restoring"; sync /pool/home; finish_restore "$1"`;
+
+/** A guest with the names of the snapshots in each of its disks. It has no disks before its first boot. */
+interface Listed extends GuestDisk {
+  readonly lists: readonly string[][];
+}
 
 export interface SnapshotDeps {
   readonly disks: readonly GuestDisk[];
@@ -24,24 +28,54 @@ export interface SnapshotDeps {
   powerOff(): Promise<void>;
 }
 
-/** @returns null before the guest's first boot */
-async function snapshotsOf({ run, number }: GuestDisk): Promise<string[] | null> {
-  const script =
-    'true </pool/home; if [ -e "$1" ]; then qemu-img info -U -f qcow2 --output json "$1"; else echo null; fi';
-  const info: { snapshots?: { name: string }[] } | null = JSON.parse(await run(script, diskPath(number)));
-  return info && (info.snapshots ?? []).map(({ name }) => name.slice(SNAPSHOT_PREFIX.length));
+async function listed(guest: GuestDisk): Promise<Listed> {
+  const infos: { snapshots?: { name: string }[] }[] = JSON.parse(
+    await guest.run(LIST, guestStem(guest.number)),
+  );
+  const lists = infos.map(({ snapshots = [] }) =>
+    snapshots.map(({ name }) => name.slice(SNAPSHOT_PREFIX.length)),
+  );
+  return { ...guest, lists };
 }
+
+/** A snapshot that an interrupted change has left on only some disks does not count. */
+const snapshotsOf = ({ lists }: Listed): string[] =>
+  (lists[0] ?? []).filter((name) => lists.every((list) => list.includes(name)));
 
 export async function listSnapshots(disks: readonly GuestDisk[]): Promise<string[]> {
-  return [...new Set((await Promise.all(disks.map(snapshotsOf))).flatMap((names) => names ?? []))];
+  return [...new Set((await Promise.all(disks.map(listed))).flatMap(snapshotsOf))];
 }
 
-async function apply(disks: readonly GuestDisk[], { name, action }: Params<'guest.snapshot'>): Promise<void> {
-  const { flag, command } = ACTIONS[action];
+async function create({ number, qmp, run, lists }: Listed, name: string): Promise<void> {
+  const disks = diskNames(lists.length);
   const tag = SNAPSHOT_PREFIX + name;
-  for (const { number, qmp, run } of disks) {
-    if (qmp && command) await qmp.call(command, { device: 'disk', name: tag });
-    else await run('qemu-img snapshot "$@"', flag, tag, diskPath(number));
+  // QEMU lets no write through between the actions of a transaction.
+  const actions = disks.map(({ node }) => ({
+    type: 'blockdev-snapshot-internal-sync',
+    data: { device: node, name: tag },
+  }));
+  if (qmp) await qmp.call('transaction', { actions });
+  else
+    for (const { ending } of disks)
+      await run(
+        `${DISK_FUNCTIONS}finish_restore "$1"; qemu-img snapshot -c "$2" "$1$3"`,
+        guestStem(number),
+        tag,
+        ending,
+      );
+}
+
+async function remove({ number, qmp, run, lists }: Listed, name: string): Promise<void> {
+  const tag = SNAPSHOT_PREFIX + name;
+  for (const { node, ending } of diskNames(lists.length).filter((_, nth) => lists[nth]!.includes(name))) {
+    if (qmp) await qmp.call('blockdev-snapshot-delete-internal-sync', { device: node, name: tag });
+    else
+      await run(
+        `${DISK_FUNCTIONS}finish_restore "$1"; qemu-img snapshot -d "$2" "$1$3"`,
+        guestStem(number),
+        tag,
+        ending,
+      );
   }
 }
 
@@ -51,7 +85,7 @@ async function applyToFlash(
 ): Promise<void> {
   for (const { number, run } of disks) {
     const flash = `${guestStem(number)}.firmware`;
-    await run(ACTIONS[action].flash, flash, `${flash}.${Buffer.from(name).toString('hex')}`);
+    await run(FLASH_SCRIPTS[action], flash, `${flash}.${Buffer.from(name).toString('hex')}`);
   }
 }
 
@@ -65,16 +99,16 @@ export async function changeSnapshot(
   deps: SnapshotDeps,
   request: Params<'guest.snapshot'>,
 ): Promise<{ warnings?: string[] }> {
-  const { disks } = deps;
   const { name, action } = request;
-  const lists = await Promise.all(disks.map(snapshotsOf));
-  const holders = disks.filter((_, nth) => lists[nth]?.includes(name));
+  const disks = await Promise.all(deps.disks.map(listed));
+  const holders = disks.filter((disk) => snapshotsOf(disk).includes(name));
   if (action === 'create') {
     if (holders.length > 0) throw new DrvsError('AlreadyExists', msg`${name} exists`);
-    if (lists.includes(null)) throw neverBooted(disks[lists.indexOf(null)]!.number);
+    const unbooted = disks.find(({ lists }) => lists.length === 0);
+    if (unbooted) throw neverBooted(unbooted.number);
     if (Buffer.byteLength(name) > 100 || name.includes('\0'))
       throw new DrvsError('InvalidInput', 'the name of a snapshot has at most 100 bytes, and no NUL');
-    if (lists.some((list) => list!.length >= MAX_SNAPSHOTS) || (await deps.isOverLimit())) {
+    if (disks.some((disk) => snapshotsOf(disk).length >= MAX_SNAPSHOTS) || (await deps.isOverLimit())) {
       throw new DrvsError(
         'InsufficientResources',
         msg`a vm DRVM keeps at most ${MAX_SNAPSHOTS} snapshots, within its disk`,
@@ -82,15 +116,18 @@ export async function changeSnapshot(
       );
     }
     await applyToFlash(disks, request);
-    const warnings = await deps.whileFrozen(() => apply(disks, request));
+    for (const disk of disks) await remove(disk, name);
+    const warnings = await deps.whileFrozen(async () => {
+      for (const disk of disks) await create(disk, name);
+    });
     return warnings.length > 0 ? { warnings } : {};
   }
   if (action === 'restore') {
     const lacking = disks.find((disk) => !holders.includes(disk));
     if (lacking) throw new DrvsError('NotFound', msg`${guestName(lacking.number)} has no snapshot ${name}`);
     await deps.powerOff();
-  }
-  await apply(holders, request);
+    for (const { run, number } of disks) await run(RESTORE, guestStem(number), SNAPSHOT_PREFIX + name);
+  } else for (const disk of disks) await remove(disk, name);
   await applyToFlash(holders, request);
   return {};
 }

@@ -81,6 +81,27 @@ export class Jails {
   async start({ name, command, memoryMiB, slot }: VmParams<'vm.start'>): Promise<void> {
     const daemon = this.#daemon(name);
     if (daemon.running) return;
+    this.#requireRoom(memoryMiB);
+    this.#group(name).create();
+    this.#group(name).set({ memoryMiB, pids: MAX_THREADS });
+    // A lender binds its socket under the second name, and then renames it.
+    const boundAs = [`/sockets/${name}.main`, `/sockets/${name}.state`];
+    const isReady = async (pid: number): Promise<boolean> =>
+      existsSync(join(this.folder, 'sockets', `${name}.main`)) &&
+      listeningPaths(pid).some((path) => boundAs.includes(path));
+    await daemon.start(String(memoryMiB), await this.#jailed(command, slot), isReady);
+  }
+
+  charge({ name, memoryMiB }: VmParams<'vm.charge'>): void {
+    const daemon = this.#daemon(name);
+    const addedMiB = memoryMiB - Number(daemon.running?.key ?? memoryMiB);
+    if (addedMiB <= 0) return;
+    this.#requireRoom(addedMiB);
+    this.#group(name).set({ memoryMiB, pids: MAX_THREADS });
+    daemon.changeKey(String(memoryMiB));
+  }
+
+  #requireRoom(memoryMiB: number): void {
     const freeMiB = taskMemoryMiB(this.spec()) - this.chargedMiB;
     if (memoryMiB > freeMiB) {
       throw new DrvsError(
@@ -91,14 +112,6 @@ export class Jails {
         },
       );
     }
-    this.#group(name).create();
-    this.#group(name).set({ memoryMiB, pids: MAX_THREADS });
-    // A lender binds its socket under the second name, and then renames it.
-    const boundAs = [`/sockets/${name}.main`, `/sockets/${name}.state`];
-    const isReady = async (pid: number): Promise<boolean> =>
-      existsSync(join(this.folder, 'sockets', `${name}.main`)) &&
-      listeningPaths(pid).some((path) => boundAs.includes(path));
-    await daemon.start(String(memoryMiB), await this.#jailed(command, slot), isReady);
   }
 
   async kill(name: string): Promise<VmResult<'vm.kill'>> {

@@ -17,9 +17,16 @@ import { startChild } from '../../host/images/child.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { execute } from '../../host/programs.js';
 import { copyFiles, copyFolder, DiskCopies, removeCopy } from '../disks/copies.js';
-import { diskPath, type GuestDisk, notFrozen, type RunScript } from '../disks/disk-set.js';
+import {
+  DISK_FUNCTIONS,
+  diskNames,
+  diskPath,
+  type GuestDisk,
+  notFrozen,
+  type RunScript,
+} from '../disks/disk-set.js';
 import { changeSnapshot, listSnapshots, neverBooted } from '../disks/snapshots.js';
-import { noSuchGuest, parseGuestRecords } from '../record.js';
+import { diskSizesOf, noSuchGuest, parseGuestRecords } from '../record.js';
 import { jailedCommand, RUN_TIMEOUT_MS, toolsFolder } from './jails.js';
 
 type Method = keyof typeof PoolDiskMethods;
@@ -30,8 +37,12 @@ type Handlers = {
 const TOOL_MEMORY_BYTES = 2 ** 30;
 const MAX_RECORDS_BYTES = 16 * 2 ** 20;
 const READ_AHEAD_BYTES = 2 ** 19;
-/** The open file leaves its folder first, because NFS keeps it under a hidden name until it is closed. */
-const READ_AND_REMOVE = 'exec <"$1"; mv "$1" "/pool/work/$2"; rm "/pool/work/$2"; cat';
+const READ_SCRIPTS = {
+  // The open file leaves its folder first, because NFS keeps it under a hidden name until it is closed.
+  disk: 'exec <"$1"; mv "$1" "/pool/work/$2"; rm "/pool/work/$2"; cat',
+  firmware: 'cat "$1"',
+  all: `${DISK_FUNCTIONS}cd "\${1%/*}"; tar -c $(disks_of "$(basename "$1" .qcow2)")`,
+};
 
 export class PoolDisks {
   readonly #copies = new DiskCopies();
@@ -78,11 +89,15 @@ export class PoolDisks {
       'guest.copyDisk': ({ guest, copy }) =>
         this.#copies.advance(copy, run, (folder) => copyStopped(diskOf(guest), folder, poolFolder)),
       'guest.removeCopy': ({ copy }) => removeCopy(run, copy).then(() => ({})),
-      'guest.readCopy': async ({ guest, copy, part }) => {
-        const path = `${copyFolder(copy)}/${guestName(diskOf(guest).number)}.${part === 'disk' ? 'qcow2' : part}`;
-        await context.chunk({ sizeBytes: await sizeOf(run, path) });
-        const script = part === 'disk' ? READ_AND_REMOVE : 'cat "$1"';
-        await sendOutput(await limited('sh', '-ec', script, 'sh', path, copy), context);
+      'guest.readCopy': async ({ guest, copy, part, disk }) => {
+        const stem = `${copyFolder(copy)}/${guestName(diskOf(guest).number)}`;
+        const path = stem + (part === 'firmware' ? '.firmware' : diskNames(disk).at(-1)!.ending);
+        const sizeBytes = await sizeOf(run, path);
+        await context.chunk({ sizeBytes: part === 'all' ? 0 : sizeBytes });
+        await sendOutput(
+          await limited('sh', '-ec', READ_SCRIPTS[part], 'sh', path, `${copy}.${disk}`),
+          context,
+        );
         return {};
       },
     };
@@ -120,7 +135,6 @@ async function copyStopped(
 ): Promise<Omit<DiskCopy, 'isReady'>> {
   if ((await disk.run('true </pool/home; [ -e "$1" ] || echo missing', diskPath(disk.number))) !== '')
     throw neverBooted(disk.number);
-  await copyFiles(disk, folder, true);
   const read = [
     `if=${join(poolFolder, 'state/guests.json')}`,
     'iflag=nofollow,count_bytes',
@@ -130,6 +144,8 @@ async function copyStopped(
   const records = await execute('dd', read)
     .then(parseGuestRecords)
     .catch(() => []);
-  const { saved, hasAgent } = records[disk.number - 1] ?? {};
+  const record = records[disk.number - 1] ?? { number: disk.number };
+  await copyFiles(disk, folder, Math.max(1, diskSizesOf(record).length));
+  const { saved, hasAgent } = record;
   return { warnings: saved ? [notFrozen(guestName(disk.number), 'the copy')] : [], hasAgent };
 }

@@ -151,7 +151,11 @@ export class VmHostSlice implements HostSlice {
 
   #handlers(): Handlers {
     return {
-      'vm.describe': ({ cpuFlags }) => describeQemu(this.node.guestCpu, cpuFlags),
+      'vm.describe': async ({ cpuFlags }) => ({
+        ...(await describeQemu(this.node.guestCpu, cpuFlags)),
+        canGrow: true,
+      }),
+      'vm.charge': (params) => this.#inTurn(async () => this.#jails.charge(params)),
       'vm.findFirmware': findFirmware,
       'vm.start': (params) => this.#inTurn(() => this.#jails.start(params)),
       'vm.kill': ({ name }) => this.#inTurn(() => this.#jails.kill(name)),

@@ -88,7 +88,7 @@ export class GuestBackups {
     clearTimeout(ended?.idle);
     return guests.change(async () => {
       await ended?.tree.close();
-      for (const { qmp } of guests.running) await cancelBackup(qmp);
+      for (const guest of guests.running) await cancelBackup(guest);
       await guests.slices.run(guests.slices.peers.self, 'rm -rf "$1"/*', `/pool/${FOLDER}`);
     });
   }

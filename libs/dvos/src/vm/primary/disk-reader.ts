@@ -6,7 +6,7 @@
 import { layOutGuests } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { GuestAgent } from '../agent/guest-agent.js';
-import { guestStem } from '../disks/disk-set.js';
+import { DISK_FUNCTIONS, guestStem } from '../disks/disk-set.js';
 import { guestCommand } from '../qemu/command-line.js';
 import { type Jail, newJail } from '../record.js';
 import { EMULATED_BOOT_MS, type Guest } from './guest.js';
@@ -14,7 +14,7 @@ import type { Guests } from './guests.js';
 import { SAVED_FOLDER } from './suspension.js';
 
 const OVERLAY = `${SAVED_FOLDER}/overlay`;
-const CREATE_OVERLAY = `qemu-img create -q -f qcow2 -F qcow2 -b "$1.qcow2" "$2.qcow2"
+const CREATE_OVERLAY = `${DISK_FUNCTIONS}for file in $(disks_of "$1"); do qemu-img create -q -f qcow2 -F qcow2 -b "$file" "$2\${file#"$1"}"; done
 [ ! -e "$1.firmware" ] || cp "$1.firmware" "$2.firmware"`;
 
 export class DiskReader {
@@ -59,7 +59,15 @@ export class DiskReader {
     const qemu = newJail(index);
     // This overlay rests on the guest's disk, not on the image.
     const hardware = record.saved!.hardware && { ...record.saved!.hardware, isOverlay: false };
-    const instance = { ...record.saved!, ...size, qemu, hardware, shares: [], applications: [] };
+    const instance = {
+      ...record.saved!,
+      ...size,
+      qemu,
+      hardware,
+      growth: undefined,
+      shares: [],
+      applications: [],
+    };
     await slices.run(index, CREATE_OVERLAY, guestStem(record.number), OVERLAY);
     await slices.call(index, 'vm.start', {
       name: qemu.name,

@@ -2,12 +2,12 @@
 
 import { randomBytes } from 'node:crypto';
 import { hardwareOf } from '@drvs/contracts';
-import { type GuestDisk, guestStem, notFrozen, type RunScript } from '../disks/disk-set.js';
+import { diskNames, type GuestDisk, guestStem, notFrozen, type RunScript } from '../disks/disk-set.js';
 import { PREPARE_DISK } from '../disks/prepare.js';
 import { diskFileNode, diskLinkNode, seedPath } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { seedFiles } from '../qemu/seed.js';
-import type { Instance } from '../record.js';
+import { diskSizesOf, type Instance } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 
@@ -40,7 +40,7 @@ export async function prepareDisk(
   guests: Guests,
   { record }: Guest,
   index: number,
-): Promise<Pick<Instance, 'isDirect' | 'hardware'>> {
+): Promise<Pick<Instance, 'isDirect' | 'hardware' | 'disks'>> {
   const { slices, spec } = guests;
   const { number, diskBytes, stops, wasFenced = false } = record;
   const hardware = hardwareOf(spec);
@@ -54,10 +54,11 @@ export async function prepareDisk(
     limitBytes,
     mayGrow ? wantedBytes : 0,
     randomBytes(16).toString('hex'),
-    ...[diskBytes !== undefined, hardware.cdrom, wasFenced].map(String),
+    ...[diskSizesOf(record).length, hardware.cdrom, wasFenced].map(String),
   );
-  const [bytes, identity = '', ...facts] = output.split('\n');
-  Object.assign(record, { diskBytes: Number(bytes), wasFenced: undefined });
+  const [sizes = '', identity = '', ...facts] = output.split('\n');
+  const [first, ...more] = sizes.split(' ').map(Number);
+  Object.assign(record, { diskBytes: first, moreDiskBytes: more, wasFenced: undefined });
   const seed = Object.entries(seedFiles(number, spec, /^[0-9a-f]{32}$/.exec(identity)?.[0])).flatMap(
     ([name, text]) => text.match(/.{1,8000}/gs)!.flatMap((piece) => [name, piece]),
   );
@@ -70,20 +71,25 @@ export async function prepareDisk(
       ...(await slices.call(index, 'vm.findFirmware', {})),
     );
   return {
+    disks: 1 + more.length,
     isDirect: facts.includes('direct'),
     hardware: { ...hardware, isOverlay: facts.includes('overlay'), hasUserData: !!spec.userData },
   };
 }
 
-/** @returns a warning for each guest whose disk or root file system has not grown */
+/** New space goes to a guest's first disk. @returns a warning for each guest whose disk or root file system has not grown */
 export async function growDisks(guests: Guests, totalGiB: number): Promise<string[]> {
-  const { wantedBytes } = sizesOf(guests, totalGiB);
+  const totalBytes = sizesOf(guests, totalGiB).wantedBytes;
   const grown: Guest[] = [];
   await guests.change(async () => {
     for (const guest of guests.running) {
-      const [disk] = await queryDisk(guest.qmp);
+      const wantedBytes = (guest.record.moreDiskBytes ?? []).reduce(
+        (rest, bytes) => rest - bytes,
+        totalBytes,
+      );
+      const disk = (await queryDisks(guest.qmp)).find(({ inserted }) => inserted['node-name'] === 'disk');
       if (disk!.inserted.image['virtual-size'] >= wantedBytes) continue;
-      await cancelBackup(guest.qmp);
+      await cancelBackup(guest);
       await guest.qmp.call('block_resize', { 'node-name': 'disk', size: wantedBytes });
       guest.record.diskBytes = wantedBytes;
       await guests.store();
@@ -105,9 +111,9 @@ interface BlockDevice {
   inserted: { 'node-name': string; image: { 'virtual-size': number } };
 }
 
-export async function queryDisk(qmp: Qmp): Promise<BlockDevice[]> {
-  return (await qmp.call<BlockDevice[]>('query-block')).filter(
-    ({ inserted }) => inserted?.['node-name'] === 'disk',
+export async function queryDisks(qmp: Qmp): Promise<BlockDevice[]> {
+  return (await qmp.call<BlockDevice[]>('query-block')).filter(({ inserted }) =>
+    /^disk\d*$/.test(inserted?.['node-name']),
   );
 }
 
@@ -116,16 +122,17 @@ export async function queryDisk(qmp: Qmp): Promise<BlockDevice[]> {
  * before the new one is taken, so an unlocked descriptor stands in between. The guest must be paused.
  * @throws DrvsError if another process has the lock by now
  */
-export async function reopenDisk(qmp: Qmp, path: string, isDirect: boolean): Promise<void> {
-  for (const [name, locking] of [
-    ['unlocked', 'off'],
-    ['file', 'auto'],
-  ] as const) {
-    if ((await qmp.removeNodes('file', 'unlocked')).includes(name)) continue;
-    await qmp.call('blockdev-add', { ...diskFileNode(name, path, isDirect), locking });
-    await qmp.call('blockdev-reopen', { options: [diskLinkNode(name, isDirect)] });
+export async function reopenDisk(qmp: Qmp, path: string, isDirect: boolean, suffix = ''): Promise<void> {
+  const [file, unlocked] = [`file${suffix}`, `unlocked${suffix}`];
+  for (const name of [unlocked, file]) {
+    if ((await qmp.removeNodes(file, unlocked)).includes(name)) continue;
+    await qmp.call('blockdev-add', {
+      ...diskFileNode(name, path, isDirect),
+      locking: name === file ? 'auto' : 'off',
+    });
+    await qmp.call('blockdev-reopen', { options: [diskLinkNode(name, isDirect, suffix)] });
   }
-  await qmp.removeNodes('unlocked');
+  await qmp.removeNodes(unlocked);
 }
 
 /** @returns the guests whose file systems were not frozen throughout. Their disks were as after a power cut. */
@@ -150,8 +157,13 @@ export function warnNotFrozen(guests: Guests, unfrozen: readonly Guest[], copy: 
 
 export const cancelledBackups = new WeakSet<Qmp>();
 
-export async function cancelBackup(qmp: Qmp): Promise<void> {
+/** The names of the jobs that copy its disks, and of their targets. */
+export const backupNames = ({ disks }: Instance): string[] =>
+  diskNames(disks).map(({ suffix }) => `backup${suffix}`);
+
+export async function cancelBackup({ qmp, instance }: Guest): Promise<void> {
   cancelledBackups.add(qmp);
-  await qmp.removeJob('backup');
-  await qmp.removeNodes('backup');
+  const names = backupNames(instance);
+  for (const name of names) await qmp.removeJob(name);
+  await qmp.removeNodes(...names);
 }

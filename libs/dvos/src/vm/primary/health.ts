@@ -1,10 +1,10 @@
 /** The periodic check of a guest that should be running. */
 
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
-import { diskPath } from '../disks/disk-set.js';
+import { diskNames, guestStem } from '../disks/disk-set.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { partsOf } from '../record.js';
-import { queryDisk, reopenDisk } from './disks.js';
+import { queryDisks, reopenDisk } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { cancelMigration } from './migration.js';
@@ -73,7 +73,8 @@ async function failGuest(guests: Guests, guest: Guest, cause: string): Promise<v
 
 async function checkIoError(guests: Guests, guest: Guest): Promise<void> {
   const { qmp, instance, record } = guest;
-  const status = (await queryDisk(qmp))[0]?.['io-status'];
+  const statuses = (await queryDisks(qmp)).map((disk) => disk['io-status']);
+  const status = ['failed', 'nospace'].find((each) => statuses.includes(each)) ?? 'ok';
   guest.problem =
     status === 'ok'
       ? 'it is paused until its remote memory responds'
@@ -81,7 +82,8 @@ async function checkIoError(guests: Guests, guest: Guest): Promise<void> {
   if (status !== 'failed' || instance.hardware === undefined) return;
   // The write fails if another primary has taken over, and may have booted the guest elsewhere.
   await guests.store();
-  await reopenDisk(qmp, diskPath(record.number), instance.isDirect);
+  for (const { ending, suffix } of diskNames(instance.disks))
+    await reopenDisk(qmp, guestStem(record.number) + ending, instance.isDirect, suffix);
 }
 
 async function sample({ counters }: Guests, guest: Guest): Promise<void> {

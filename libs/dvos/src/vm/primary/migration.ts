@@ -7,6 +7,7 @@ import { DrvsError, type MigrationMode, type MigrationResult, msg } from '@drvs/
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { Params } from '../../driver/methods.js';
 import { forwardedSocket } from '../protocol.js';
+import { readGrowth } from '../qemu/hotplug.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { newJail } from '../record.js';
 import { cancelBackup } from './disks.js';
@@ -85,11 +86,12 @@ async function moveGuest(
   mode?: MigrationMode,
 ): Promise<Figures> {
   const { instance, qmp: source } = guest;
+  await readGrowth(source, instance);
   const moved = { ...instance, qemu: newJail(index) };
   const socket = `${moved.qemu.name}.state`;
   requireCompatible(await guests.slices.call(index, 'vm.describe', {}), guest.record.model!, instance);
   const target = await startQemu(guests, guest, moved, '-incoming', 'defer');
-  await cancelBackup(source);
+  await cancelBackup(guest);
   for (const qmp of [source, target])
     await qmp.call('migrate-set-capabilities', {
       capabilities: CAPABILITIES.map((capability) => ({ capability, state: true })),
@@ -102,8 +104,12 @@ async function moveGuest(
     socket,
     isSingleUse: true,
   });
+  // Added memory cannot have the size that keeps emulation from missing a write (command-line.ts).
+  const mustPause = instance.accelerator === 'tcg' && !!instance.growth?.dimms.length;
+  const stoppedAtMs = mustPause || mode === 'stop-and-copy' ? performance.now() : undefined;
+  if (stoppedAtMs !== undefined) await source.call('stop');
   await source.call('migrate', { uri: `unix:/sockets/${forwardedSocket(socket)}` });
-  const { pausedAtMs, ...figures } = await transfer(source, mode === 'stop-and-copy');
+  const { pausedAtMs, ...figures } = await transfer(source, stoppedAtMs);
   await target.until(async () => (await target.status()) !== 'inmigrate');
   // The target has its own connection to such a copy, and would read it.
   if ((await brokenCopies(guests, instance)).length > 0)
@@ -116,9 +122,9 @@ async function moveGuest(
 
 function transfer(
   source: Qmp,
-  stopsFirst: boolean,
+  stoppedFirstAtMs: number | undefined,
 ): Promise<Omit<Figures, 'pauseMs'> & { pausedAtMs: number }> {
-  let stoppedAtMs: number | undefined;
+  let stoppedAtMs = stoppedFirstAtMs;
   let last = { bytes: 0, deadline: new Deadline(STALL_MS) };
   return source.until(async () => {
     const { status, ram, downtime = 0, 'error-desc': cause } = await source.call<Progress>('query-migrate');
@@ -131,7 +137,7 @@ function transfer(
         'StateConflict',
         msg`QEMU reports: ${cause ?? 'the transfer has failed or stalled'}`,
       );
-    if (stoppedAtMs === undefined && (stopsFirst || rounds > MAX_ROUNDS || bytes > MAX_TIMES_SENT * total)) {
+    if (stoppedAtMs === undefined && (rounds > MAX_ROUNDS || bytes > MAX_TIMES_SENT * total)) {
       stoppedAtMs = performance.now();
       await source.call('stop');
     }

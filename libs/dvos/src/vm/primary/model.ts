@@ -15,7 +15,7 @@ export async function chooseModel(
   { record }: Guest,
   index: number,
   memoryMiB: number,
-): Promise<Model & { accelerator: Accelerator }> {
+): Promise<Model & { accelerator: Accelerator; canGrow: boolean }> {
   const { slices, spec } = guests;
   const [host, ...others] = await Promise.all([
     slices.call(index, 'vm.describe', { cpuFlags: spec.cpuFlags }),
@@ -32,6 +32,8 @@ export async function chooseModel(
   const bits = addressBitsFor(memoryMiB);
   return {
     accelerator,
+    // A primary of an earlier release could not move such a guest.
+    canGrow: [host, ...others].every(({ canGrow }) => canGrow),
     vendor,
     machine,
     cpu: bits > DEFAULT_ADDRESS_BITS ? `${cpu},phys-bits=${bits}` : cpu,

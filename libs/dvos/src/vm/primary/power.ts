@@ -3,6 +3,7 @@
 import { DrvsError, layOutGuests, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { guestCommand } from '../qemu/command-line.js';
+import { growthFor } from '../qemu/hotplug.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { type Instance, liveCopies, newJail } from '../record.js';
 import { prepareDisk } from './disks.js';
@@ -17,12 +18,13 @@ export async function bootGuests(guests: Guests, waiting: readonly Guest[]): Pro
   const layouts = layOutGuests(guests.rooms(), guests.spec, waiting.length);
   for (const [nth, guest] of waiting.entries()) {
     const { index, shares, ...size } = layouts[nth]!;
-    const { accelerator, ...model } = await chooseModel(guests, guest, index, size.memoryMiB);
+    const { accelerator, canGrow, ...model } = await chooseModel(guests, guest, index, size.memoryMiB);
     guest.record.model = model;
     const instance: Instance = {
       ...size,
       ...(await prepareDisk(guests, guest, index)),
       accelerator,
+      growth: canGrow ? growthFor(size) : undefined,
       qemu: newJail(index),
       startedAt: Date.now(),
       applications: [],

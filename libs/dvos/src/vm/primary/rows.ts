@@ -1,7 +1,7 @@
 /** Guests and their remote memory as users and planners see them. */
 
 import { type GuestRow, type ProcessRow, taskAddress } from '@drvs/contracts';
-import { type InstancePart, partsOf } from '../record.js';
+import { diskSizesOf, type InstancePart, partsOf } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { isExposed } from './remote-memory.js';
@@ -65,7 +65,8 @@ function unusedSetting({ name, record, hasAgent, hasBooted, lacksCloudInit }: Gu
 }
 
 export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
-  const { number, instance, diskBytes = 0 } = guest.record;
+  const { number, instance } = guest.record;
+  const diskBytes = diskSizesOf(guest.record).reduce((sum, bytes) => sum + bytes, 0);
   return {
     name: guest.name,
     state: guest.state,

@@ -5,6 +5,7 @@ import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { qcow2Node } from '../qemu/command-line.js';
+import { readGrowth } from '../qemu/hotplug.js';
 import type { Qmp } from '../qemu/qmp.js';
 import {
   type Instance,
@@ -77,7 +78,8 @@ async function save(guests: Guests, guest: Guest): Promise<void> {
   const { instance, qmp } = guest;
   if ((await findLostShare(guests, guest)) !== undefined)
     throw new DrvsError('StateConflict', 'a lender was lost meanwhile');
-  await cancelBackup(qmp);
+  await cancelBackup(guest);
+  await readGrowth(qmp, instance);
   await qmp.removeJob('state');
   await qmp.removeNodes('state');
   await slices.run(

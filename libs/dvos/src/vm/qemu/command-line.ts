@@ -2,7 +2,7 @@
 
 import { type ApplicationName } from '@drvs/contracts';
 import { taskDevice, taskMac } from '../../host/network/addresses.js';
-import { guestStem } from '../disks/disk-set.js';
+import { diskNames, guestStem } from '../disks/disk-set.js';
 import { forwardedSocket } from '../protocol.js';
 import {
   type GuestRecord,
@@ -12,6 +12,7 @@ import {
   type MemoryShare,
   mainSocket,
 } from '../record.js';
+import { cpuDevice, dimmParts, MEMORY_SLOTS } from './hotplug.js';
 
 const SANDBOX = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny';
 const PCI = {
@@ -22,11 +23,17 @@ const PCI = {
   agent: 6,
   random: 7,
   applications: 8,
+  moreDisks: 12,
   cdrom: 13,
   usb: 14,
   screen: 15,
   shares: 16,
 };
+
+const PCI_FUNCTIONS = 8;
+const SATA_PORTS = 6;
+/** QEMU's default for one disk. It counts in QEMU's own memory, so several disks divide it. */
+const TABLE_CACHE_MIB = 32;
 
 export const seedPath = (number: number): string => `/pool/work/seed${number}`;
 export const lanMac = (number: number): string => taskMac(number).replace('02:00', '02:01');
@@ -55,6 +62,12 @@ export const qcow2Node = (name: string, filename: string, direct: boolean): obje
   cache: { direct },
   file: { driver: 'file', filename },
 });
+
+/** Options of a qcow2 node in a guest with that many disks. */
+export const tableCacheOf = (disks: number): object =>
+  disks === 1
+    ? {}
+    : { 'l2-cache-size': Math.floor(TABLE_CACHE_MIB / disks) * 2 ** 20, 'l2-cache-entry-size': 4_096 };
 
 /** A lost copy keeps its place as a node that fails every request. */
 export const copyNode = (copy: MemoryCopy, sizeMiB: number): object => ({
@@ -115,32 +128,62 @@ export const diskFileNode = (name: string, filename: string, direct: boolean): o
 });
 
 /** Lies between qcow2 and its file, so that the file can be opened again without a flush of qcow2's caches. */
-export const diskLinkNode = (file: string, direct: boolean): object => ({
-  'node-name': 'link',
+export const diskLinkNode = (file: string, direct: boolean, suffix = ''): object => ({
+  'node-name': `link${suffix}`,
   driver: 'raw',
   discard: 'unmap',
   cache: { direct },
   file,
 });
 
-const sataArguments = (drive: 'disk' | 'cdrom', device: object): string[] => [
-  ...option('device', { driver: 'ich9-ahci', id: `${drive}-bus`, addr: PCI[drive].toString(16) }),
-  ...option('device', { id: `${drive}-device`, bus: `${drive}-bus.0`, drive, ...device }),
-];
+/** The address of the nth of several disk controllers. As functions of one device, they precede the seed in the guest. */
+function controllerAddress(nth: number, count: number): object {
+  if (count === 1) return { addr: PCI.disk.toString(16) };
+  const slot = nth < PCI_FUNCTIONS ? PCI.disk : PCI.moreDisks;
+  return { addr: `${slot.toString(16)}.${nth % PCI_FUNCTIONS}`, multifunction: true };
+}
 
-function diskArguments(path: string, { hardware, isDirect }: Instance): string[] {
-  const sata = { driver: 'ide-hd', serial: 'drvs-disk', werror: 'stop', rerror: 'stop', bootindex: 0 };
+/** Of several disks, each file names its own part of the image. */
+function diskArguments(stem: string, { hardware, isDirect, disks: count = 1 }: Instance): string[] {
+  return diskNames(count).flatMap(({ ending, node, suffix }, nth) => {
+    // Firmware sees only the disks of the boot order, and a boot loader may need all. The CD and the seed have 1 and 2.
+    const bootindex = nth === 0 ? 0 : nth + 2;
+    const [controller, port] = [Math.floor(nth / SATA_PORTS), nth % SATA_PORTS];
+    const bus = `disk-bus${controller || ''}`;
+    const address = controllerAddress(controller, Math.ceil(count / SATA_PORTS));
+    const sata = { driver: 'ide-hd', serial: `drvs-${node}`, werror: 'stop', rerror: 'stop', bootindex };
+    return [
+      ...option('blockdev', diskFileNode(`file${suffix}`, stem + ending, isDirect)),
+      ...option('blockdev', diskLinkNode(`file${suffix}`, isDirect, suffix)),
+      ...option('blockdev', {
+        ...qcow2Node(node, stem + ending, isDirect),
+        ...tableCacheOf(count),
+        file: `link${suffix}`,
+        ...(hardware?.isOverlay && { backing: IMAGE }),
+      }),
+      ...(hardware?.diskBus === 'sata'
+        ? [
+            ...(port === 0 ? option('device', { driver: 'ich9-ahci', id: bus, ...address }) : []),
+            ...option('device', { id: `${node}-device`, bus: `${bus}.${port}`, drive: node, ...sata }),
+          ]
+        : option('device', blockDevice(node, PCI.disk, { bootindex, ...controllerAddress(nth, count) }))),
+    ];
+  });
+}
+
+function sizeArguments({ accelerator, cpus, memoryMiB, growth }: Instance): string[] {
+  const bootMiB = growth?.bootMemoryMiB ?? memoryMiB;
+  // A precaution: with a multiple of 256 KiB, QEMU 7.2 tracks dirty pages by a shortcut that may miss emulated writes.
+  const size = accelerator === 'kvm' ? `${bootMiB}M` : `${bootMiB * 1024 - 8}K`;
+  if (growth === undefined) return ['-smp', String(cpus), '-m', size];
+  const { bootCpus, maxCpus, maxMemoryMiB } = growth;
   return [
-    ...option('blockdev', diskFileNode('file', path, isDirect)),
-    ...option('blockdev', diskLinkNode('file', isDirect)),
-    ...option('blockdev', {
-      ...qcow2Node('disk', path, isDirect),
-      file: 'link',
-      ...(hardware?.isOverlay && { backing: IMAGE }),
-    }),
-    ...(hardware?.diskBus === 'sata'
-      ? sataArguments('disk', sata)
-      : option('device', blockDevice('disk', PCI.disk, { bootindex: 0 }))),
+    ...['-smp', `${bootCpus},sockets=1,cores=${maxCpus},threads=1,maxcpus=${maxCpus}`],
+    ...['-m', maxMemoryMiB ? `${size},slots=${MEMORY_SLOTS},maxmem=${maxMemoryMiB}M` : size],
+    ...growth.cpus.flatMap((cpu) => option('device', cpuDevice(cpu))),
+    ...growth.dimms
+      .map(dimmParts)
+      .flatMap(({ backend, device }) => [...option('object', backend), ...option('device', device)]),
   ];
 }
 
@@ -156,7 +199,9 @@ function hardwareArguments(stem: string, { hardware, qemu }: Instance): string[]
   ];
   if (hardware.cdrom) {
     args.push(...option('blockdev', { 'node-name': 'cdrom', ...IMAGE }));
-    args.push(...sataArguments('cdrom', { driver: 'ide-cd', bootindex: 1 }), '-boot', 'menu=on');
+    args.push(...option('device', { driver: 'ich9-ahci', id: 'cdrom-bus', addr: PCI.cdrom.toString(16) }));
+    const drive = { driver: 'ide-cd', id: 'cdrom-device', bus: 'cdrom-bus.0', drive: 'cdrom', bootindex: 1 };
+    args.push(...option('device', drive), '-boot', 'menu=on');
   }
   if (hardware.firmware === 'uefi') {
     const flash = { 'node-name': 'flash', driver: 'file', locking: 'off', filename: `${stem}.firmware` };
@@ -171,7 +216,7 @@ export function guestCommand(
   hasLan: boolean,
   stem = guestStem(number),
 ): string[] {
-  const { qemu, accelerator, cpus, memoryMiB, hardware, shares, applications } = instance;
+  const { qemu, accelerator, hardware, shares, applications } = instance;
   const socket = (kind: string): string => `/sockets/${qemu.name}.${kind}`;
   const nic = (netdev: 'network' | 'lan', mac: string): string[] =>
     option(
@@ -185,25 +230,21 @@ export function guestCommand(
     );
   return [
     'qemu',
-    ...`-S -nodefaults -no-user-config -no-shutdown -display none -sandbox ${SANDBOX} -smp ${cpus}`.split(
-      ' ',
-    ),
+    ...`-S -nodefaults -no-user-config -no-shutdown -display none -sandbox ${SANDBOX}`.split(' '),
     ...[
       '-machine',
       `${model!.machine},graphics=off,dump-guest-core=off,mem-merge=off`,
       '-cpu',
       `${model!.cpu},enforce`,
     ],
-    // A precaution: with a multiple of 256 KiB, QEMU 7.2 tracks dirty pages by a shortcut that may miss emulated writes.
-    ...(accelerator === 'kvm'
-      ? ['-accel', 'kvm', '-m', `${memoryMiB}M`]
-      : ['-accel', 'tcg,tb-size=64', '-m', `${memoryMiB * 1024 - 8}K`]),
+    ...['-accel', accelerator === 'kvm' ? 'kvm' : 'tcg,tb-size=64'],
+    ...sizeArguments(instance),
     ...['agent', 'serial'].flatMap((id) => [
       '-chardev',
       `socket,id=${id},path=${socket(id)},server=on,wait=off`,
     ]),
     ...['-qmp', `unix:${socket('main')},server=on,wait=off`, '-serial', 'chardev:serial'],
-    ...diskArguments(`${stem}.qcow2`, instance),
+    ...diskArguments(stem, instance),
     ...hardwareArguments(stem, instance),
     ...option('blockdev', {
       'node-name': 'seed',

@@ -124,7 +124,8 @@ function ImageRow({ image, onDelete }: { image: Image; onDelete: (() => void) | 
         {bytes(image.sizeBytes)}
         {image.disk && (
           <Text size="xs" c="dimmed">
-            {t(image.disk.cdrom ? 'cd' : 'disk', {
+            {t(image.disk.cdrom ? 'cd' : image.disk.disks ? 'disks' : 'disk', {
+              count: image.disk.disks ?? 1,
               firmware: image.disk.firmware.toUpperCase(),
               size: bytes(image.disk.virtualBytes),
             })}

@@ -34,8 +34,10 @@ export function NewImageDialog({
   });
   const acts = {
     import: async (values: FormValues) => {
-      const address = `${BASE_PATH}/api/v1/images/import?${new URLSearchParams(imageOf(values))}`;
-      const { error, response } = await sendBytes('POST', address, values.files('archive')[0] ?? new Blob(), {
+      const [file = new File([], '')] = values.files('archive');
+      const query = new URLSearchParams({ ...imageOf(values), fileName: file.name });
+      const address = `${BASE_PATH}/api/v1/images/import?${query}`;
+      const { error, response } = await sendBytes('POST', address, file, {
         signal: uploading.signal,
         onProgress: setSent,
       });

@@ -22,6 +22,7 @@ const { signal } = new AbortController();
 const ovfOf = (hrefs, more = '') =>
   `<Envelope>${hrefs.map((href, id) => `<File ovf:id="${id}" ovf:href="${href}"/><ovf:Disk ovf:fileRef="${id}"/>`).join('')}${more}</Envelope>`;
 const ova = (hrefs, more = '') => `echo '${ovfOf(hrefs, more)}' >a.ovf; to vmdk; mv upload a.vmdk;`;
+const SPLIT = 'split -d -a 9 -b 1M a.vmdk a.vmdk.; sha256sum --tag a.vmdk.* >a.mf;';
 
 /** 3 MiB that do not compress, with a GPT whose only partition is for EFI. */
 function gptDisk() {
@@ -45,9 +46,9 @@ const sh = (script) =>
     stdio: 'pipe',
   });
 
-function convert(script, maxBytes = 16 * MIB) {
+function convert(script, fileName?) {
   sh(`rm -rf upload job a.*; mkdir job; ${script}`);
-  return convertDisk(join(cwd, 'upload'), { folder: join(cwd, 'job'), maxBytes, signal });
+  return convertDisk(join(cwd, 'upload'), { folder: join(cwd, 'job'), maxBytes: 16 * MIB, signal }, fileName);
 }
 
 describeWith('qemu')('An uploaded disk', () => {
@@ -67,6 +68,7 @@ describeWith('qemu')('An uploaded disk', () => {
       ['to vhdx -o block_size=1M', 'sata'],
       ['to vpc', 'sata'],
       ['to vdi', 'sata'],
+      [`${ova(['a.vmdk'])} ${SPLIT} tar -cf upload a.ovf a.mf $(ls -r a.vmdk.*)`, 'sata'],
       ['xz -0 <disk >upload', 'virtio'],
       ['bzip2 -1 <disk >upload', 'virtio'],
       ['to vdi; mv upload a.vdi; zstd -q <a.vdi >upload', 'sata'],
@@ -102,12 +104,51 @@ describeWith('qemu')('An uploaded disk', () => {
       [`${ova(['../disk'])} tar -cf upload a.ovf a.vmdk`, 'outside itself'],
       [`${ova(['b.vmdk'])} tar -cf upload a.ovf a.vmdk`, 'outside itself'],
       [`${ova(['a.vmdk'])} ln -sf $PWD/disk a.vmdk; tar -cf upload a.ovf a.vmdk`, 'no known format'],
-      [`${ova(['a.vmdk', 'b.vmdk'])} tar -cf upload a.ovf a.vmdk`, 'has 2 disks'],
+      [`${ova(['a.vmdk', 'b.vmdk'])} tar -cf upload a.ovf a.vmdk`, 'outside itself'],
+      [
+        `${ova(['a.vmdk'], '<VirtualSystem/><VirtualSystem/>')} tar -cf upload a.ovf a.vmdk`,
+        'has 2 machines',
+      ],
+      [
+        `${ova(['a.vmdk'], '<Disk diskId="b"/>')} tar -cf upload a.ovf a.vmdk`,
+        'blank disk b has no capacity',
+      ],
+      [
+        `${ova(['a.vmdk'])} ${SPLIT} rm a.vmdk.*1; tar -cf upload a.ovf a.vmdk.*`,
+        'lacks the chunk a.vmdk.000000001',
+      ],
+      [
+        `${ova(['a.vmdk'])} ${SPLIT} rm a.vmdk.*3; tar -cf upload a.ovf a.mf a.vmdk.*`,
+        'lacks the chunk a.vmdk.000000003',
+      ],
       [`${ova(['a.vmdk'])} echo 'SHA256(a.vmdk)= 00' >a.mf; tar -cf upload a.ovf a.mf a.vmdk`, 'damaged'],
       [`printf 'VMA\\0' | zstd >upload`, 'backup of Proxmox'],
       ['(cat disk; yes | head -c 20M) | zstd >upload', 'more than 16 MiB'],
     ])('is refused: %s', async (script, cause) => {
       await expect(convert(script)).rejects.toThrow(cause);
+    });
+
+    test('keeps every disk of an OVA, with the one that boots first', async () => {
+      const blank = '<Disk capacity="3" capacityAllocationUnits="byte * 2^30"/>';
+      const data = 'tail -c 1500K disk >a.raw;';
+      const { facts, archive } = await convert(
+        `${ova(['a.raw', 'a.vmdk'], blank)} ${data} tar -cf upload a.ovf a.raw a.vmdk`,
+      );
+      const sizes = [3 * MIB, 1_500 * 1_024, 3 * 2 ** 30];
+      expect(facts.disk).toMatchObject({
+        firmware: 'uefi',
+        disks: 3,
+        virtualBytes: sizes[0] + sizes[1] + sizes[2],
+      });
+      sh(`echo DRVS-DISKS ${sizes.join(' ')} >a.all; truncate -s 1M a.all; cat disk a.raw >>a.all`);
+      sh(`qemu-img compare -f raw -F qcow2 a.all ${archive}`);
+    });
+
+    test.each([
+      ['to vpc -o subformat=fixed', 'disk.vhd'],
+      ['to raw', 'web-flat.vmdk'],
+    ])('gets SATA if it is raw, and of another hypervisor: %s', async (script, name) => {
+      expect((await convert(script, name)).facts.disk.diskBus).toBe('sata');
     });
 
     test('takes its firmware from its OVF', async () => {
@@ -156,12 +197,23 @@ test('the readers of headers fail only with a refusal', () => {
   fc.assert(property, { seed: 46, numRuns: 500 });
 });
 
+test('an EFI partition of an MBR means UEFI, unless the disk has boot code', () => {
+  const head = Buffer.alloc(HEAD_BYTES);
+  head[450] = 0xef;
+  head.writeUInt16BE(0x55aa, 510);
+  expect(firmwareOf(head)).toBe('uefi');
+  expect(firmwareOf(head.fill(0xeb, 0, 1))).toBe('bios');
+});
+
 test('the reader of OVF fails only with a refusal', () => {
   const xml = ovfOf(
     ['a.vmdk'],
-    '<Firmware type="EFI"/><rasd:ResourceSubType>virtio-net</rasd:ResourceSubType>',
+    '<Firmware type="EFI"/><rasd:ResourceSubType>virtio-net</rasd:ResourceSubType><Disk capacity="2" capacityAllocationUnits="byte * 2^20"/>',
   );
-  expect(readOvf(xml)).toEqual({ disk: 'a.vmdk', hardware: { firmware: 'uefi', networkCard: 'virtio' } });
+  expect(readOvf(xml)).toEqual({
+    disks: [{ href: 'a.vmdk' }, { blankBytes: 2 * MIB }],
+    hardware: { firmware: 'uefi', networkCard: 'virtio' },
+  });
   const property = fc.property(fc.nat(xml.length), fc.nat(9), fc.string(), (at, cut, text) =>
     onlyRefuses(() => readOvf(xml.slice(0, at) + text + xml.slice(at + cut))),
   );

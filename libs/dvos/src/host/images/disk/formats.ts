@@ -11,6 +11,8 @@ const ISO_DESCRIPTOR = 32_768;
 const QCOW2_DATA_FILE = 4;
 const VHD_DIFFERENCING = 4;
 const EFI_SYSTEM_PARTITION = '28732ac11ff8d211ba4b00a0c93ec93b';
+const EFI_PARTITION_OF_MBR = 'ef';
+const BOOT_CODE_BYTES = 440;
 const BIOS_BOOT_PARTITION = '4861682149646f6e744e656564454649';
 
 /** As qemu-img names them. */
@@ -126,10 +128,30 @@ function describedBytes(head: Buffer): number {
   return SECTOR * Math.max(0, ...ends);
 }
 
+const hasBootCode = (head: Buffer): boolean =>
+  head.readUInt16BE(510) === 0x55aa && head.subarray(0, BOOT_CODE_BYTES).some(Boolean);
+
+/** A GUID for each partition of a GPT, or a byte for each of an MBR; in hex. */
+const partitionTypes = (head: Buffer): string[] =>
+  head.readUInt16BE(510) !== 0x55aa
+    ? []
+    : (gptEntries(head)?.map((entry) => entry.toString('hex', 0, 16)) ??
+      mbrEntries(head).map((entry) => entry.toString('hex', 4, 5)));
+
 /** A disk that can boot in both ways gets BIOS. @param head of the disk as a guest sees it */
 export function firmwareOf(head: Buffer): GuestHardware['firmware'] {
-  const types = gptEntries(head)?.map((entry) => entry.toString('hex', 0, 16)) ?? [];
-  return types.includes(EFI_SYSTEM_PARTITION) && !types.includes(BIOS_BOOT_PARTITION) && !isCd(head)
-    ? 'uefi'
-    : 'bios';
+  const types = partitionTypes(head);
+  const needsUefi = types.includes(EFI_SYSTEM_PARTITION)
+    ? !types.includes(BIOS_BOOT_PARTITION)
+    : types.includes(EFI_PARTITION_OF_MBR) && !hasBootCode(head);
+  return needsUefi && !isCd(head) ? 'uefi' : 'bios';
 }
+
+/** Windows writes boot code on every disk, so a partition must also be active, unless GRUB is there. */
+export const canBoot = (head: Buffer): boolean =>
+  firmwareOf(head) === 'uefi' ||
+  (hasBootCode(head) &&
+    (head.subarray(0, SECTOR).includes('GRUB') || mbrEntries(head).some(([status]) => status)));
+
+/** A VHD of fixed size is a raw disk with a footer. */
+export const isVhdFooter = (lastSector: Buffer): boolean => hasText(lastSector, 0, 'conectix');

@@ -4,11 +4,16 @@ import { type GuestHardware, msg } from '@drvs/contracts';
 import { Parser } from 'saxen';
 import { namesOtherFiles, refused } from './formats.js';
 
+/** A file, relative to the description, or a blank disk. `fileBytes` is the length of all the file's chunks. */
+export type OvfDisk = { href: string; fileBytes?: number } | { blankBytes: number };
+
 export interface OvfMachine {
-  /** The file of its disk, relative to the description. */
-  disk: string;
+  disks: OvfDisk[];
   hardware: Partial<GuestHardware>;
 }
+
+const MAX_BLANK_BYTES = 2 ** 44;
+const UNITS: Partial<Record<string, number>> = { kilobytes: 2 ** 10, megabytes: 2 ** 20, gigabytes: 2 ** 30 };
 
 interface Element {
   name: string;
@@ -36,21 +41,44 @@ function elementsOf(xml: string): Element[] {
   return elements;
 }
 
-export const notOneDisk = (count: number): Error =>
-  refused(
-    msg`it has ${count} disks, and a guest has one`,
-    msg`Unpack it with tar, and import the disk that boots.`,
+/** The capacity may be a property, and its unit is written as `byte * 2^30`. */
+function blankBytesOf(
+  { diskId = '', capacity = '', capacityAllocationUnits: unit = 'byte' }: Element['attributes'],
+  properties: readonly Element[],
+): number {
+  const key = /^\$\{(.*)\}$/.exec(capacity)?.[1];
+  const count = key
+    ? properties.find(({ attributes }) => attributes.key === key)?.attributes.value
+    : capacity;
+  const [isBytes, base = 1, exponent = 1] =
+    /^bytes?(?: ?\* ?(\d+)(?: ?\^ ?(\d+))?)?$/i.exec(unit.trim()) ?? [];
+  const bytes =
+    Number(count) * (isBytes ? Number(base) ** Number(exponent) : (UNITS[unit.toLowerCase()] ?? 0));
+  if (bytes > 0 && bytes <= MAX_BLANK_BYTES) return Math.ceil(bytes / 512) * 512;
+  throw refused(
+    msg`its blank disk ${diskId} has no capacity between 1 byte and 16 TiB`,
+    msg`Export or download it again.`,
   );
+}
+
+function disksOf(named: (name: string) => Element[]): OvfDisk[] {
+  const files = named('File').map(({ attributes }) => attributes);
+  if (files.some(({ href = '' }) => /^[\w+.-]+:|^[/\\]|(^|[/\\])\.\.[/\\]/.test(href)))
+    throw namesOtherFiles();
+  return named('Disk').flatMap(({ attributes }): OvfDisk | [] => {
+    if (attributes.parentRef) throw refused(msg`it is only a part of a disk`);
+    if (!attributes.fileRef) return { blankBytes: blankBytesOf(attributes, named('Property')) };
+    const { href = '', size } = files.find(({ id }) => id === attributes.fileRef) ?? {};
+    return /\.iso$/i.test(href) ? [] : { href, fileBytes: Number(size) || undefined };
+  });
+}
 
 /** @throws DrvsError InvalidInput */
 export function readOvf(xml: string): OvfMachine {
   const elements = elementsOf(xml);
   const named = (wanted: string): Element[] => elements.filter(({ name }) => name === wanted);
-  const files = named('File').map(({ attributes }) => attributes);
-  if (files.some(({ href = '' }) => /^[\w+.-]+:|^[/\\]|(^|[/\\])\.\.[/\\]/.test(href)))
-    throw namesOtherFiles();
-  const disks = named('Disk').flatMap(({ attributes }) => attributes.fileRef ?? []);
-  if (disks.length !== 1) throw notOneDisk(disks.length);
+  const machines = named('VirtualSystem').length;
+  if (machines > 1) throw refused(msg`it has ${machines} machines`, msg`Export each machine by itself.`);
   const hardware: OvfMachine['hardware'] = {};
   // VMware's way, and VirtualBox's.
   const firmware =
@@ -59,5 +87,5 @@ export function readOvf(xml: string): OvfMachine {
   if (firmware) hardware.firmware = /efi/i.test(firmware) ? 'uefi' : 'bios';
   if (named('ResourceSubType').some(({ text }) => /^virtio(-net)?$/i.test(text)))
     hardware.networkCard = 'virtio';
-  return { disk: files.find(({ id }) => id === disks[0])?.href ?? '', hardware };
+  return { disks: disksOf(named), hardware };
 }

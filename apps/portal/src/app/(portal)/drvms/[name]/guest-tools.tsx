@@ -24,6 +24,7 @@ interface DialogProps {
 interface DiskCopy {
   isReady: boolean;
   hasFirmware?: boolean;
+  disks?: number;
   warnings: string[];
 }
 
@@ -111,7 +112,7 @@ function ExportDialog({ drvm, onClose }: DialogProps): ReactNode {
   const t = useTranslations('guests.export');
   const { phrase } = useWords();
   const [closed] = useState(() => new AbortController());
-  const links = (address: string, { warnings, hasFirmware }: DiskCopy): ReactNode => (
+  const links = (address: string, { warnings, hasFirmware, disks = 1 }: DiskCopy): ReactNode => (
     <Stack>
       {warnings.map((warning) => (
         <Alert key={warning} color="yellow">
@@ -120,9 +121,14 @@ function ExportDialog({ drvm, onClose }: DialogProps): ReactNode {
       ))}
       <Text size="sm">{t('ready')}</Text>
       <Group gap="xs">
-        {[...(drvm.firmware === 'uefi' && hasFirmware ? ['firmware'] : []), 'disk'].map((part) => (
-          <Button key={part} component="a" href={`${address}?part=${part}`} download>
-            {t(part)}
+        {drvm.firmware === 'uefi' && hasFirmware && (
+          <Button component="a" href={`${address}?part=firmware`} download>
+            {t('firmware')}
+          </Button>
+        )}
+        {Array.from({ length: disks }, (_, nth) => nth + 1).map((disk) => (
+          <Button key={disk} component="a" href={`${address}?part=disk&disk=${disk}`} download>
+            {disks === 1 ? t('disk') : t('nthDisk', { disk })}
           </Button>
         ))}
       </Group>
