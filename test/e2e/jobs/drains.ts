@@ -126,6 +126,16 @@ export function drainTests() {
       SLOW_MS,
     );
 
+    testWith('snakemake')(
+      'Snakemake finishes with --slurm and an account',
+      () =>
+        sumSquares(
+          'snakemake-slurm',
+          '{ sbatch --wait -A optics --wrap true >&2 && snakemake -j 3 --slurm --default-resources slurm_account=optics mem_mb=300 >&2 && cat sum; }',
+        ),
+      SLOW_MS,
+    );
+
     testWith('toil')(
       'Toil finishes',
       () =>

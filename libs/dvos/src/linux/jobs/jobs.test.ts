@@ -499,6 +499,16 @@ describe('a project', () => {
     expect(await slurm('ana', 'sacctmgr -nP show assoc user=ana format=account')).toBe('optics');
   });
 
+  test('is among the accounts that Snakemake checks, and so is any that a job has used without projects', async () => {
+    const listed = () => slurm('ana', 'sacctmgr -nP -s list user ana format=account%256');
+    linux.projects.push({ ...optics, name: 'lenses' });
+    expect(await listed()).toBe('optics\nlenses');
+    await submit(1, { user: 'beto', account: 'root' });
+    linux.projects = [];
+    await submit(1, { account: 'former' });
+    expect(await listed()).toBe('root\nformer');
+  });
+
   test('past its budget holds new jobs until that is raised, and ends none', async () => {
     const first = await running({ account: 'OPTICS' });
     await skipMinutes(90);

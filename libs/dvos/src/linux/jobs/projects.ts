@@ -8,6 +8,9 @@ type Submitter = Pick<Submission, 'user' | 'personId'>;
 export type SpecDeps = Parts<'spec'>;
 type MemberDeps = Parts<'spec' | 'people'>;
 
+/** What Slurm's commands show as the account of a person without a project. */
+export const ACCOUNT = 'root';
+
 export const projectsOf = ({ spec }: SpecDeps): Project[] => spec().linux?.projects ?? [];
 
 /** A shell of a shared account carries no id. */
@@ -31,7 +34,7 @@ export function assignProject(
     isMember(deps, project, submission) ? project.name : [],
   );
   const name = submission.account?.toLowerCase() || own[0];
-  if (name === undefined) return;
+  if (name === undefined || (name === ACCOUNT && own.length === 0)) return;
   if (!own.includes(name))
     throw new JobError('Invalid account or account/partition combination specified', {
       hint:

@@ -1,5 +1,6 @@
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { sharesOf } from '../jobs/job-usage.js';
+import { ACCOUNT } from '../jobs/projects.js';
 import { columnsOf, comparing, constantFields, Field, linesOf } from './columns.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { FAIR_SHARE_WEIGHT, inOrder, Listed, priorityOf, selectJobs } from './job-selection.js';
@@ -17,9 +18,6 @@ const SSHARE = new OptionReader(
   'sshare [OPTION...]',
   'all|a users|u= Users|U accounts|A= format|o= long|l noheader|n|h parsable|p parsable2|P clusters|cluster|M=',
 );
-
-/** The one account of Slurm's kind that all people are in. */
-export const ACCOUNT = 'root';
 
 const fairShareOf = ({ jobs, submission }: Listed): string =>
   sharesOf(jobs.table, submission.user).fairShare.toFixed(7);

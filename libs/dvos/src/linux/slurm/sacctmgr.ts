@@ -4,9 +4,9 @@ import type { Project } from '@drvs/contracts';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
-import { isMember, projectsOf } from '../jobs/projects.js';
+import { ACCOUNT, isMember, projectsOf } from '../jobs/projects.js';
 import { formatDuration } from '../jobs/times.js';
-import { ACCOUNT, peopleOf } from './fair-share.js';
+import { peopleOf } from './fair-share.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader } from './options.js';
 import { selectFields, tableFields, tableLines } from './tables.js';
@@ -67,9 +67,12 @@ export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
     (name) => wanted?.some((each) => each === name || (each === TASK_USER && name === asker)) ?? true,
   );
   const named = (settings.get('account') ?? settings.get('accounts'))?.toLowerCase().split(',');
-  const rows = rowsOf(deps, entity, entity === 'associations' && !wanted ? ['', ...people] : people).filter(
-    ({ project }) => project === undefined || (named?.includes(project.name) ?? true),
-  );
+  const withAssociations = options.has('associations') || words.some((word) => /^withassoc/i.test(word));
+  const rows = rowsOf(
+    deps,
+    entity === 'users' && withAssociations ? 'associations' : entity,
+    entity === 'associations' && !wanted ? ['', ...people] : people,
+  ).filter(({ project }) => project === undefined || (named?.includes(project.name) ?? true));
   const values = valuesOf(deps);
   const format = (settings.get('format') ?? 'ALL').replace(/[a-z]+/gi, (name) =>
     Object.hasOwn(ALIASES, name.toLowerCase()) ? ALIASES[name.toLowerCase()]! : name,
@@ -86,6 +89,8 @@ export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
 interface Row {
   readonly user: string;
   readonly project?: Project;
+  /** Of a DRVM without projects, which takes any name. */
+  readonly account?: string;
 }
 
 function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly string[]): Row[] {
@@ -94,12 +99,25 @@ function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly 
     return [
       ...(user === '' || own.length === 0 ? [{ user }] : []),
       ...own.map((project) => ({ user, project })),
+      ...(projectsOf(deps).length === 0
+        ? usedAccounts(deps, user).map((account) => ({ user, account }))
+        : []),
     ];
   };
   if (entity === 'users') return users.map((user) => associationsOf(user)[0]!);
   if (entity === 'associations') return users.flatMap(associationsOf);
   return entity === 'accounts' ? associationsOf('') : [{ user: '' }];
 }
+
+/** Snakemake takes the account of a person's earlier job, and requires it to be listed. */
+const usedAccounts = ({ jobs }: SlurmDeps, user: string): string[] => [
+  ...new Set(
+    jobs.table.all().flatMap((job) => {
+      const submission = jobs.table.submissionOf(job);
+      return (submission.user === user && submission.account !== ACCOUNT && submission.account) || [];
+    }),
+  ),
+];
 
 function budgetOf({ user, project }: Row): string {
   const hours = { cpu: project?.cpuHours, 'gres/gpu': project?.gpuHours };
@@ -108,7 +126,8 @@ function budgetOf({ user, project }: Row): string {
     .join(',');
 }
 
-function valuesOf({ spec, people }: SlurmDeps): Map<string, (row: Row) => string | number> {
+function valuesOf(deps: SlurmDeps): Map<string, (row: Row) => string | number> {
+  const { spec, people } = deps;
   const { maxMinutes, maxRunningJobs = '', maxQueuedJobs = '', maxCpus, maxGpus } = spec().linux?.queue ?? {};
   const constants = {
     Name: 'normal',
@@ -128,8 +147,8 @@ function valuesOf({ spec, people }: SlurmDeps): Map<string, (row: Row) => string
   };
   return new Map<string, (row: Row) => string | number>([
     ...Object.entries(constants).map(([name, value]): [string, () => string | number] => [name, () => value]),
-    ['Account', ({ project }) => project?.name ?? ACCOUNT],
-    ['Def Acct', ({ project }) => project?.name ?? ACCOUNT],
+    ['Account', ({ project, account = ACCOUNT }) => project?.name ?? account],
+    ['Def Acct', ({ user }) => rowsOf(deps, 'users', [user])[0]!.project?.name ?? ACCOUNT],
     ['GrpTRESMins', budgetOf],
     ['User', ({ user }) => user],
     ['Admin', ({ user }) => (people.rights.manages(user) ? 'Operator' : 'None')],
