@@ -92,6 +92,12 @@ static void ask(void) {
   slurm_ask(next - count, count);
 }
 
+static void with_paths(void (*action)(char **paths, size_t count)) {
+  int count = atoi(take());
+  skip(count);
+  action(next - count, count);
+}
+
 void actions_run(char **words) {
   for (next = words; *next;) {
     const char *action = take();
@@ -116,6 +122,8 @@ void actions_run(char **words) {
     else if IS("signal") ranks_signal(atoi(take()), true);
     else if IS("signal-launcher") ranks_signal(atoi(take()), false);
     else if IS("on") continue_on_host();
+    else if IS("lend-tmp") with_paths(tmp_lend);
+    else if IS("borrow-tmp") with_paths(tmp_borrow);
     else if IS("container") {
       const char *description = take();
       on_container(description, next);

@@ -101,7 +101,7 @@ static void carry_out_response(void) {
 static bool reports_wait(const char *name) {
   if (strcmp(name, "sbatch") == 0) return !is_one_pipe();
   if (strcmp(name, "srun") == 0 || strcmp(name, "salloc") == 0) return isatty(STDERR) && !getenv("SLURM_JOB_ID");
-  return strcmp(name, "ssh") != 0 && strcmp(name, "apptainer") != 0 && strcmp(name, "singularity") != 0;
+  return strcmp(name, "ssh") != 0 && strcmp(name, "apptainer") != 0 && !strstr(name, "singularity");
 }
 
 int slurm_main(const char *name, char **arguments) {

@@ -54,13 +54,26 @@ export function containerTests() {
     expect(await sh('ana', script)).toMatch(/^1\n2\n3\n4\n(\w{32} {2}-\n)\1(1\n2\n)$/);
   });
 
+  test("a container works on its caller's /tmp, and a SIF file is a program", async () => {
+    const inside =
+      'cat link; sort -T /tmp list >sorted; mv list moved; rm -r old; echo more >>log; ln -sf sorted link; exit 4';
+    const script = `cd $(mktemp -d); printf 'b\\na\\n' >list; ln -s list link; mkdir -p old/a; touch old/a/b; echo first >log; ln log same
+      apptainer exec -B $PWD ~/one.sif sh -c '${inside}'; echo $? *; cat link same
+      apptainer exec -B $PWD:/data --pwd /data ~/one.sif sh -c 'echo in >log; echo; until [ -e ~/changed ]; do sleep 0.1; done' |
+        { read line; echo out >log; touch ~/changed; }; cat log log.from-container
+      echo 'THREADS=4 # per job' >settings; apptainer exec --env-file settings ~/one.sif sh -c 'echo "[$THREADS]"'
+      cd; rm changed; chmod +x one.sif; ./one.sif alone`;
+    expect(await sh('ana', script)).toMatch(
+      /^b\na\n4 link log moved same sorted\na\nb\nfirst\nmore\n.*log was changed both in the container and outside.*\n.*\nout\nin\n\[4\]\nruns alone\n$/,
+    );
+  });
+
   test('what cannot work is refused by name', async () => {
     const refusals = {
       'exec --fakeroot one.sif true': '--fakeroot is not supported',
       'pull x': 'apptainer pull is not supported',
       'exec docker://debian true': 'docker:// is not supported',
-      'exec one.sif cat /tmp/x': 'does not share /tmp',
-      'exec -B /tmp:/data one.sif true': 'does not share /tmp',
+      'exec one.sif cat /dev/shm/x': 'does not share /dev/shm',
       'exec -B .:/data:ro one.sif true': 'bind option ro',
       'exec -B none:/data one.sif true': 'does not exist',
       'exec -B .:/etc/drvs one.sif true': 'nothing can be bound at /etc/drvs',
@@ -83,11 +96,11 @@ export function containerTests() {
   });
 
   test('a job and its container move together, also after the file has changed', async () => {
-    const inside = `exec 3<"/opt/tool/version" 4>result; echo own >$TMPDIR/note; echo ready; ${gate('container')}; cat - $TMPDIR/note <&3 >&4`;
+    const inside = `exec 3<"/opt/tool/version" 4>result; echo own >$TMPDIR/note; echo ready; ${gate('container')}; cat - $TMPDIR/note input <&3 >&4`;
     const id = await submit(
       'ana',
       '--mem=100 --tmp=50M',
-      `cp one.sif job.sif; apptainer exec job.sif sh -c '${inside}'; cat result; apptainer exec job.sif cat /opt/tool/version`,
+      `cp one.sif job.sif; cd $(mktemp -d); echo given >input; apptainer exec -B $PWD ~/job.sif sh -c '${inside}'; cat result; apptainer exec ~/job.sif cat /opt/tool/version`,
     );
     await untilOutput('ana', id, /ready/);
     await sh('ana', 'cp two.sif job.sif');
@@ -99,7 +112,7 @@ export function containerTests() {
     expect(await nodesOf(id)).toEqual(tasks.map(({ node }) => (node === 'node1' ? 'node2' : 'node1')));
     await open('container');
     await untilJob(id, { state: 'COMPLETED' });
-    expect(await outputOf('ana', id)).toBe('ready\none\nown\ntwo\n');
+    expect(await outputOf('ana', id)).toBe('ready\none\nown\ngiven\ntwo\n');
   });
 
   test('a job returns to its container if that cannot follow', async () => {

@@ -2,11 +2,13 @@
 
 import { resolve } from 'node:path/posix';
 import { type ContainerSpec, MAX_CONTAINER_BINDS, siteFolderPath } from '@drvs/contracts';
-import { type Actions, setAll } from '../jobs/actions.js';
+import { ACTIONS_PROGRAM, type Actions, setAll } from '../jobs/actions.js';
 import { JobError } from '../jobs/job-error.js';
 import type { GuestInvocation, SlurmCommand } from '../slurm/invocation.js';
 import { EarlyOutput, OptionReader, type Options } from '../slurm/options.js';
 import type { ContainerRequest } from './container-tasks.js';
+import { readEnvFile } from './env-file.js';
+import { temporaryPaths, unsharedIn } from './temporary-files.js';
 
 /** The release whose options and variables this follows. */
 const VERSION = '1.4.5';
@@ -68,14 +70,20 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
   const binds = await bindsOf(deps.spec(), invocation, options);
   const [directory, home] = [resolve(cwd, options.get('pwd') ?? '.'), homeIn(options, cwd)];
   const variables = await variablesOf(invocation, options);
-  refuseTemporaryFiles([
-    cwd,
+  const named = [
     directory,
+    ...binds.map(({ source }) => source),
     ...words,
-    ...variables.filter((each) => !each.startsWith('TMPDIR=')),
-  ]);
+    ...variables.filter((each) => each !== 'TMPDIR=/tmp'),
+  ];
+  refuseUnshared(named);
+  const lent = temporaryPaths(named);
   const title = [name, subcommand, image, ...words].join(' ').slice(0, MAX_TITLE_CHARACTERS);
-  const request: ContainerRequest = { ...sourceOf(image, cwd), binds, title };
+  const request: ContainerRequest = {
+    ...sourceOf(image, cwd),
+    binds: binds.filter(({ source, destination }) => source !== destination),
+    title,
+  };
   const shell = options.get('shell');
   const command =
     subcommand === 'exec'
@@ -86,9 +94,13 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
   return [
     ...environmentOf(invocation, options.has('cleanenv'), request.path ?? image),
     ...(home === undefined ? [] : setAll({ HOME: home })),
+    // The new task starts in this directory, which it may not have yet.
+    ...['cd', '/'],
+    ...(lent.length > 0 ? ['lend-tmp', String(lent.length), ...lent] : []),
     ...[
       'container',
       JSON.stringify(request),
+      ...(lent.length > 0 ? [ACTIONS_PROGRAM, 'borrow-tmp', String(lent.length), ...lent, 'exec'] : []),
       '/bin/sh',
       '-c',
       ENTER,
@@ -101,6 +113,10 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
     ],
   ];
 };
+
+/** The interpreter that the first line of a SIF file names. */
+export const runSif: SlurmCommand = (deps, invocation) =>
+  apptainer(deps, { ...invocation, name: 'apptainer', args: ['run', ...invocation.args] });
 
 function readSubcommand({ name, args }: GuestInvocation): [string, readonly string[]] {
   const at = args.findIndex((word) => !/^(-[qsvd]|--(quiet|silent|verbose|debug|nocolor))$/.test(word));
@@ -125,7 +141,6 @@ function sourceOf(image: string, cwd: string): Pick<ContainerRequest, 'path' | '
   );
 }
 
-/** A container has `/home` and the site's folders anyway, so only a bind to another path needs work. */
 async function bindsOf(
   { site }: ContainerSpec,
   { env, cwd, isFolder, contains }: GuestInvocation,
@@ -139,33 +154,30 @@ async function bindsOf(
   ];
   const given = new Set(lists.flatMap((list) => list?.split(',') ?? []).filter(Boolean));
   if (given.size > MAX_CONTAINER_BINDS) throw refusal(`more than ${MAX_CONTAINER_BINDS} binds`);
-  const folders = ['/home', ...(site?.folders ?? []).map(siteFolderPath)];
+  const folders = ['/home', '/tmp', '/var/tmp', ...(site?.folders ?? []).map(siteFolderPath)];
   const binds = new Map<string, string>();
   for (const bind of given) {
     const [from = '', to, mode = 'rw'] = bind.split(':');
     const [source, destination] = [resolve(cwd, from), resolve(cwd, to || from)];
-    refuseTemporaryFiles([`${source}/`]);
+    refuseUnshared([source]);
     const folder = folders.findLast((each) => `${source}/`.startsWith(`${each}/`));
     if (folder === undefined)
-      throw refusal(`${source} cannot be bound: it is neither in /home nor in one of the site's folders`);
+      throw refusal(`${source} cannot be bound: it is not in /home, /tmp or one of the site's folders`);
     if (mode !== 'rw' && !(mode === 'ro' && site?.folders.includes(folder)))
       throw refusal(`the bind option ${mode} is not supported by DRVS for ${source}`);
     if (!(await isFolder(source)) && !contains(source, ''))
       throw refusal(`the bind source ${source} does not exist`);
-    if (source !== destination) binds.set(destination, source);
+    binds.set(destination, source);
   }
   return [...binds].map(([destination, source]) => ({ source, destination }));
 }
 
-/** The container has a `/tmp` of its own, so it would miss these files, or write where the caller finds nothing. */
-function refuseTemporaryFiles(words: readonly string[]): void {
-  const found = words.find((word) =>
-    /(^|[\s=:,<>'"]|^-\w)(\/var\/tmp|\/tmp|\/dev\/shm|\/dev\/fd)(\/|$)/.test(word),
-  );
+function refuseUnshared(words: readonly string[]): void {
+  const found = unsharedIn(words);
   if (found !== undefined)
     throw refusal(
-      `a container does not share /tmp, /dev/shm or /dev/fd with its caller: ${found.slice(0, 200)}`,
-      'Keep files that both need in /home. For files of its own, let the container expand $TMPDIR.',
+      `a container does not share /dev/shm or /dev/fd with its caller: ${found.slice(0, 200)}`,
+      'Keep files that both need in /home or /tmp.',
     );
 }
 
@@ -185,20 +197,13 @@ async function variablesOf({ env, read }: GuestInvocation, options: Options): Pr
   const path = options.get('env-file');
   const file = path === undefined ? '' : (await read(path))?.toString();
   if (file === undefined) throw refusal(`${path} cannot be read`);
-  const lines = file
-    .split(/\r?\n/)
-    .map((line) => line.trim().replace(/^export /, ''))
-    .filter((line) => line !== '' && !line.startsWith('#'));
-  if (lines.some((line) => /[$`\\]/.test(line)))
+  const listed = readEnvFile(file);
+  if (listed === null)
     throw refusal(
       `${path} needs a shell to evaluate it, which is not supported by DRVS`,
       'Give such variables with --env.',
     );
-  const all = [
-    ...prefixed,
-    ...lines.map((line) => line.replace(/^(\w+=)(["'])(.*)\2$/, '$1$3')),
-    ...(options.get('env')?.split(/,(?=\w+=)/) ?? []),
-  ];
+  const all = [...prefixed, ...listed, ...(options.get('env')?.split(/,(?=\w+=)/) ?? [])];
   const malformed = all.find((each) => !/^[A-Za-z_]\w*=/.test(each));
   if (malformed !== undefined) throw refusal(`${malformed} is not of the form NAME=VALUE`);
   return all;

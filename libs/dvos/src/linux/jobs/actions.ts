@@ -12,6 +12,7 @@
  *     if-rank RANK COUNT        skips COUNT words in the other ranks of an MPI launcher
  *     raw, kill-on-failure, signal NUMBER, signal-launcher NUMBER     concern the children
  *     on HOST IS_CONSOLE        the rest runs in that task of the job
+ *     lend-tmp COUNT PATH…      offers these files to the next container, in which borrow-tmp COUNT PATH… takes them (native/tmp-exchange.c)
  *     container JSON ARGUMENT…  runs the command in a new task (apptainer/container-tasks.ts), and does not return
  *     serve, exec ARGUMENT…     do not return
  */

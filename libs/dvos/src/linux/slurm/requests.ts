@@ -3,7 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
-import { apptainer } from '../apptainer/command.js';
+import { apptainer, runSif } from '../apptainer/command.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
@@ -29,6 +29,7 @@ const COMMANDS = new Map<string, SlurmCommand>(
   Object.entries({
     apptainer,
     singularity: apptainer,
+    'run-singularity': runSif,
     sacct,
     sacctmgr,
     salloc,

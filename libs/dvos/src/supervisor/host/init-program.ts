@@ -30,6 +30,7 @@ const OVERRIDES = [
   'sstat',
   'apptainer',
   'singularity',
+  'run-singularity',
 ];
 const IDENTITY_SOURCES = join(SOURCES, 'identity');
 /** The library must need no other one, load under old loaders, and pass calls on with tail calls. */
