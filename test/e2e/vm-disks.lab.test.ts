@@ -89,7 +89,7 @@ describeOnNodes('A guest with three disks', 2, () => {
   });
 
   test('warns if its kernel ignores new memory, and runs on', async () => {
-    await sh('echo 0 | sudo tee /sys/firmware/acpi/hotplug/memory/enabled');
+    await sh('echo disable | sudo tee /sys/firmware/acpi/interrupts/gpe03');
     expect(await warningOf('drvm resize lab memory=1800Mi')).toContain(
       'ignores new CPUs or memory; restart it',
     );
