@@ -21,6 +21,7 @@ const tool = (version) => ({
   version,
   files: {
     'bin/tool': `#!/bin/sh\necho "tool ${version} $TOOL_MODE"\n`,
+    'bin/jupyter-lab': '#!/bin/sh\nexec /usr/bin/python3 -m http.server -b 127.0.0.1 61888\n',
     'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes\n`,
   },
 });
@@ -113,7 +114,12 @@ describeAsRoot('A software environment', () => {
         'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc "tool; env | grep ONLY_IN_.="';
       const { pid } = await startTask(stack, 'lab', ['sh', '-c', script], { node: 'node1' });
       await soon('it has begun', () => stack.printed('lab', pid));
+      const isOutdated = async () => (await get('drvms/lab/applications')).items[0].isOutdated;
+      await drvs('app open lab jupyterlab');
+      expect(await isOutdated()).toBe(false);
       expect(await build('tool=2')).toMatchObject({ state: 'succeeded' });
+      expect(await isOutdated()).toBe(true);
+      await drvs('app stop lab jupyterlab');
       expect(await printedBy('tool')).toBe('tool 2 mode2\n');
       await drvs(`migrate lab ${pid} --to node2`);
       await drvs('drvm suspend lab');

@@ -46,7 +46,10 @@ export const packageName = (spec: string): string => spec.replace(/^[^:]+::/, ''
 export const isOfPip = (spec: string): boolean =>
   spec.startsWith(PIP_PREFIX) || spec.split('@', 1)[0]!.endsWith(`=${PIP_BUILD}`);
 
-const DottedVersion = z.string().regex(/^\d{1,3}\.\d{1,3}$/);
+const DottedVersion = z
+  .string()
+  .regex(/^\d{1,3}\.\d{1,3}$/)
+  .meta({ example: '2.36' });
 
 /** What binary packages require of a node besides its CPU. `cuda` is the newest release that its driver supports. */
 export const NodeLibraries = z.object({ glibc: DottedVersion.optional(), cuda: DottedVersion.optional() });

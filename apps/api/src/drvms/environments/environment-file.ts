@@ -1,7 +1,7 @@
 /** Reads an `environment.yml`, a `requirements.txt` or the output of `conda list --export`. It does no I/O. */
-import { msg } from '@drvs/contracts';
+import { DEFAULT_CHANNEL, msg } from '@drvs/contracts';
 import { isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
-import { condaEntry, pipEntry } from './package-entry.js';
+import { condaEntry, pipEntry, withoutRuntimePin } from './package-entry.js';
 import { invalid, listOf, type PackageList, type ReadEntry, type Sources } from './package-list.js';
 
 const FILE_HINT = 'Use a file as `conda env export --from-history` writes it, or a requirements.txt.';
@@ -63,8 +63,9 @@ function readYaml(file: string): { entries: ReadEntry[]; hasVariables: boolean }
   );
   // Conda ignores such a section beside `dependencies`, but its author wants these packages.
   const misplaced = itemsOf(section('pip')).flatMap((each) => read(each, pipEntry));
+  const isOfDefault = channels.some(({ channel }) => channel?.includes(DEFAULT_CHANNEL));
   return {
-    entries: [...channels, ...packages, ...misplaced],
+    entries: [...channels, ...(isOfDefault ? packages : packages.map(withoutRuntimePin)), ...misplaced],
     hasVariables: section('variables') !== undefined,
   };
 }

@@ -4,7 +4,7 @@ import { PackageSpec, PIP_BUILD, PIP_PREFIX, packageName } from '@drvs/contracts
 /** Why an entry must change. */
 export type Problem = 'syntax' | 'path' | 'index' | 'url' | 'file';
 /** What is left out of an entry that is accepted. */
-export type Omission = 'system' | 'build' | 'option' | 'hash';
+export type Omission = 'system' | 'build' | 'version' | 'option' | 'hash';
 
 export interface Entry {
   /** Without its channel. Absent if the entry names no package that is installed. */
@@ -22,6 +22,9 @@ const CONDA_OF_OTHER_SYSTEMS =
   /^(vc|vc\d+_runtime|vcomp\d+|vs\d+_runtime|ucrt|icc_rt|libwinpthread|pthreads-win32|(msys2|m2w64|m2)-.+|pywin32(-ctypes|-on-windows)?|pywinpty|winpty|win_inet_pton|wincertstore|win32_setctime|pyreadline3?|comtypes|(console|powershell)_shortcut|khronos-opencl-icd-loader|appnope|appscript|applaunchservices|python\.app|pyobjc-.+|libcxx(abi|-devel)?|libgfortran|(cctools|ld64|sigtool|tapi)|.+_(osx|win)-(64|arm64))$/;
 const PIP_OF_OTHER_SYSTEMS =
   /^(pywin32|pypiwin32|pywinpty|windows-curses|wincertstore|pyreadline3?|twisted-iocpsupport|tensorflow-(intel|metal)|appscript|applaunchservices|pyobjc(-.+)?)$/;
+/** What Python itself needs. Exports pin these, and the channel `defaults` has other releases of them than conda-forge. */
+const RUNTIME =
+  /^(_\w+_mutex|ca-certificates|tzdata|ld_impl_.+|lib(gcc|stdcxx)(-ng)?|lib(gomp|ffi|uuid|nsl|xcb|zlib|expat|mpdec)|xorg-.+|pthread-stubs|bzip2|expat|ncurses|openssl|readline|sqlite|tk|xz|zlib)$/;
 const VARIANT = /mpi_(openmpi|mpich|mvapich)|nompi|cuda|(?<![a-z])cpu/;
 /** Other packages name a BLAS only in the builds of the channel `defaults`. */
 const BLAS_PACKAGE = /^lib(c?blas|lapacke?)$/;
@@ -65,6 +68,14 @@ export function condaEntry(text: string, isExported: boolean): Entry {
     return { problem: 'syntax' };
   const channel = at < 0 ? parts.channel : text.slice(0, at).trim();
   return { spec, channel, omitted: variant === build ? undefined : 'build' };
+}
+
+/** For an entry of a file that was not made with conda-forge. */
+export function withoutRuntimePin<T extends Entry>(entry: T): T {
+  const name = packageName(entry.spec ?? '');
+  return RUNTIME.test(name) && entry.spec!.startsWith(`${name}=`)
+    ? { ...entry, spec: name, omitted: 'version' }
+    : entry;
 }
 
 /** Of `numpy=2.1=py_0`, `numpy 2.1 py_0` and `numpy[version="2.1",build=py_0]`. */

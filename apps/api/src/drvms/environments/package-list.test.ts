@@ -74,6 +74,13 @@ describe('an environment.yml', () => {
     ]);
   });
 
+  it("keeps the versions of Python's own libraries only if it was made with conda-forge", () => {
+    const withChannel = (name) =>
+      specsOf(readEnvironmentFile(`channels: [${name}]\ndependencies: [libuuid=1.41.5=h5_0, six=1]`));
+    expect(withChannel('defaults')).toEqual(['libuuid', 'six=1']);
+    expect(withChannel('conda-forge')).toEqual(['libuuid=1.41.5', 'six=1']);
+  });
+
   it('is refused by one message with every line that must change, and without a password', () => {
     const pip = [
       '-e .',

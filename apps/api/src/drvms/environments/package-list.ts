@@ -51,6 +51,7 @@ const KERNEL_PACKAGES: Record<KernelName, readonly string[]> = {
 const OMISSIONS: Record<Omission, Localizable> = {
   system: msg`packages for Windows or macOS are left out`,
   build: msg`exact build strings are dropped, since each belongs to one system; versions, and variants such as MPI or CUDA, are kept`,
+  version: msg`the versions of Python's own libraries are dropped, since they are not those of conda-forge`,
   option: msg`options of pip are not used`,
   hash: msg`hashes are not checked`,
 };
