@@ -110,6 +110,18 @@ export function drainTests() {
     SLOW_MS,
   );
 
+  // One job, because this executor polls each of its jobs only twice a minute.
+  labTestWith('snakemake')(
+    'Snakemake finishes with --slurm and an account',
+    async () => {
+      const { stdout } = await bash(`mkdir snakemake-slurm; cd snakemake-slurm
+        printf 'rule:\\n  output: "account"\\n  shell: "echo $SLURM_JOB_ACCOUNT >{output}"\\n' >Snakefile
+        sbatch -QW -A optics --wrap true; snakemake -j 1 --slurm --default-resources slurm_account=optics mem_mb=300; cat account`);
+      expect(stdout).toMatch(/(^|\n)optics\n$/);
+    },
+    SLOW_MS,
+  );
+
   labDescribe('through a drain', () => {
     testWith('workflow-tools')(
       'dask-jobqueue and Parsl finish',
@@ -123,16 +135,6 @@ export function drainTests() {
     testWith('snakemake')(
       'Snakemake finishes',
       () => sumSquares('snakemake-run', '{ snakemake -j 3 --cluster "sbatch --mem=200" >&2 && cat sum; }'),
-      SLOW_MS,
-    );
-
-    testWith('snakemake')(
-      'Snakemake finishes with --slurm and an account',
-      () =>
-        sumSquares(
-          'snakemake-slurm',
-          '{ sbatch --wait -A optics --wrap true >&2 && snakemake -j 3 --slurm --default-resources slurm_account=optics mem_mb=300 >&2 && cat sum; }',
-        ),
       SLOW_MS,
     );
 
