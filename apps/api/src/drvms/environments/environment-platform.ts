@@ -39,7 +39,9 @@ export function commonPlatform(nodes: readonly NodePlatform[], specs: readonly s
   const level = Math.min(...nodes.map(x86Level));
   const asksForCuda = specs.some((spec) => !isOfPip(spec) && /cuda|-gpu\b/.test(spec));
   return {
-    microarchitecture: nodes[0]?.arch === 'x64' ? `x86_64${level > 1 ? `_v${level}` : ''}` : 'aarch64',
+    microarchitecture: { x64: level > 1 ? `x86_64_v${level}` : 'x86_64', arm64: 'aarch64' }[
+      nodes[0]?.arch ?? ''
+    ],
     glibc: oldest(nodes.map(({ libraries }) => libraries?.glibc)),
     // Without any, the solver would choose a build from the years before packages named this need.
     cuda: oldest(nodes.map(({ libraries }) => libraries?.cuda)) ?? (asksForCuda ? ASSUMED_CUDA : undefined),
