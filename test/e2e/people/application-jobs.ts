@@ -87,6 +87,7 @@ export function applicationJobTests() {
       title: '<b>Board</b>',
       state: 'running',
       job: null,
+      isOutdated: false,
     });
     expect((await reload(await enter('board'))).status).toBe(200);
     await stop('board');
