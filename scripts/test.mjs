@@ -3,7 +3,10 @@
 //
 //   ./drvs test                    every package and the main flows (test/runner/quick.mjs)
 //   ./drvs test --all              every file but the lab's, as in CI
-//   ./drvs test --lab [PART…]      what is too long for CI, or some parts of it (test/runner/lab-parts.json)
+//   ./drvs test --lab [PART…]      what is too long for CI, or some parts of it (test/runner/lab-parts.json),
+//                                  without the files whose recorded pass is current
+//   ./drvs test --lab --status     the record: what passed, failed, or is missing or stale
+//   --since COMMIT                 in the lab, a pass at this commit or a later one is current
 //   ./drvs test [--lab] -- PATH…   only these test files (nothing else is checked)
 //   -t PATTERN                     only the tests whose names match; also after the paths
 //   --no-check                     without types, lint and the rest of scripts/check.mjs
@@ -15,6 +18,8 @@ import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { isLabOnly, LAB_PARTS, partsOf, runsInLab } from '../test/runner/lab.mjs';
+import { LabRecord } from '../test/runner/lab-record.mjs';
+import { labStatus } from '../test/runner/lab-status.mjs';
 import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
 import { RELEASES } from './releases.mjs';
 import { allRequirements, installLine, installRequirements } from './test-setup.mjs';
@@ -35,6 +40,7 @@ const FAILURE_LINES = 12;
 const WORKERS_PER_PROCESSOR = 1.5;
 /** Afterwards, one at a time: emulated nodes miss their heartbeats unless they have the processors to themselves. */
 const GUEST_FILES = /^test\/vm\//;
+const SIMULATOR = 'scripts/sim.mjs';
 
 let parsed;
 try {
@@ -44,6 +50,8 @@ try {
     options: {
       all: { type: 'boolean', default: false },
       lab: { type: 'boolean', default: false },
+      status: { type: 'boolean', default: false },
+      since: { type: 'string' },
       testNamePattern: { type: 'string', short: 't' },
       'no-check': { type: 'boolean', default: false },
       json: { type: 'string' },
@@ -61,6 +69,15 @@ if (parts.some((part) => !Object.hasOwn(LAB_PARTS, part)) || (parts.length > 0 &
   console.error(
     `error: name either parts of the lab (${Object.keys(LAB_PARTS).join(', ')}), or files after --`,
   );
+  process.exit(2);
+}
+const record = new LabRecord(root);
+if (!options.lab && (options.status || options.since !== undefined)) {
+  console.error('error: --status and --since are about the lab; add --lab');
+  process.exit(2);
+}
+if (options.since !== undefined && !record.hasCommit(options.since)) {
+  console.error(`error: this checkout has no commit ${options.since}; see git log`);
   process.exit(2);
 }
 const mode = options.lab ? 'lab' : options.all || paths.length > 0 ? 'all' : 'quick';
@@ -121,6 +138,9 @@ async function jest(name, args, folder) {
       join(root, 'node_modules/jest/bin/jest.js'),
       '--json',
       `--outputFile=${output}`,
+      ...(isRecorded
+        ? ['--reporters=default', `--reporters=${join(root, 'test/runner/lab-reporter.mjs')}`]
+        : []),
       ...(nameFilter ? [`--testNamePattern=${nameFilter}`] : []),
       ...args,
     ],
@@ -129,6 +149,7 @@ async function jest(name, args, folder) {
       env: {
         NODE_OPTIONS: '--disable-warning=ExperimentalWarning',
         NODE_COMPILE_CACHE: join(folder, 'compiled'),
+        TEST_LAB_COMMITS: JSON.stringify(commits),
       },
     },
   );
@@ -159,9 +180,12 @@ const testFiles = () =>
 /** The protocols in virtual time. It uses the CPU time that the tests leave, and counts as one test. */
 async function simulate() {
   if (interrupted) return;
-  const code = await run(process.execPath, ['scripts/sim.mjs', '--seeds', String(SEEDS[mode])], {
+  const startedAt = Date.now();
+  const code = await run(process.execPath, [SIMULATOR, '--seeds', String(SEEDS[mode])], {
     isBackground: true,
   });
+  const [result, seconds] = [code === 0 ? 'passed' : 'failed', (Date.now() - startedAt) / 1_000];
+  if (isRecorded && !interrupted) record.add(SIMULATOR, { result, seconds, commit: commits[SIMULATOR] });
   if (code === 0) passed++;
   else {
     failed++;
@@ -197,14 +221,39 @@ async function buildReleases() {
     if (!interrupted) await run('test/compatibility/build-release.sh', [commit]);
 }
 
-const everyFile = paths.length > 0 ? [] : await testFiles();
+const everyFile = await testFiles();
+const labFiles = !options.lab
+  ? []
+  : [...everyFile.filter((file) => runsInLab(join(root, file))).sort(), SIMULATOR];
+const filesByPart = Object.fromEntries(
+  (parts.length > 0 ? parts : Object.keys(LAB_PARTS)).map((part) => [
+    part,
+    labFiles.filter((file) => partsOf(file).includes(part)),
+  ]),
+);
+if (options.status) {
+  const { lines, isComplete } = labStatus(record, filesByPart, options.since);
+  console.log(lines.join('\n'));
+  process.exit(isComplete ? 0 : 1);
+}
+/** A run of some of a file's tests says nothing about the file, and a copy of the sources has no commit. */
+const isRecorded = options.lab && !nameFilter && record.hasCommit('HEAD');
+const commits = Object.fromEntries(isRecorded ? labFiles.map((file) => [file, record.commitFor(file)]) : []);
 const SELECTIONS = {
-  quick: (file) => isQuick(file) && !isLabOnly(file),
-  all: (file) => !isLabOnly(file),
-  lab: (file) =>
-    runsInLab(join(root, file)) && (parts.length === 0 || partsOf(file).some((part) => parts.includes(part))),
+  quick: () => [...everyFile.filter((file) => isQuick(file) && !isLabOnly(file)), SIMULATOR],
+  all: () => [...everyFile.filter((file) => !isLabOnly(file)), SIMULATOR],
+  lab: () =>
+    Object.values(filesByPart)
+      .flat()
+      .filter((file) => !isRecorded || record.statusOf(file, options.since).state !== 'passed'),
 };
-const files = everyFile.filter(SELECTIONS[mode]);
+const selected = paths.length > 0 ? [] : SELECTIONS[mode]();
+const files = selected.filter((file) => file !== SIMULATOR);
+if (paths.length === 0 && selected.length === 0) {
+  console.log('Each of these files has a current pass. To repeat one, run `./drvs test --lab -- FILE`.');
+  console.log('0 passed, 0 failed');
+  process.exit(0);
+}
 /** @type {(part: string) => boolean} whether the run has the work that belongs to this part of the lab */
 const covers = (part) => paths.length === 0 && (parts.length === 0 || parts.includes(part));
 // Beside the build and the static checks, which need none of them.
@@ -237,7 +286,7 @@ try {
   await releases;
   await installation;
   if (isBuilt && !interrupted) {
-    const simulation = covers('webassembly') && !nameFilter ? simulate() : null;
+    const simulation = selected.includes(SIMULATOR) && !nameFilter ? simulate() : null;
     const together = files.filter((file) => !GUEST_FILES.test(file));
     const groups = [];
     if (paths.length > 0)
