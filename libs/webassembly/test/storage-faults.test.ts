@@ -168,7 +168,6 @@ describe('a cold start with replicas', () => {
     TIMEOUT_MS,
   );
 
-  // Last: two of the three voters lose entries, after which their consensus logs need not agree.
   test(
     'the replica takes over from a rolled-back primary, although the third disk is empty',
     async () => {
@@ -184,6 +183,14 @@ describe('a cold start with replicas', () => {
       await start();
       await roles();
       expect(await read('/after the image')).toBe(text);
+
+      // Two of the three voters have lost entries. The next failover needs their logs to agree.
+      await ready();
+      const later = await write('/after the takeover');
+      const last = await roles();
+      await drvm.kill(last.primary);
+      expect((await roles()).primary).toBe(last.replica);
+      expect(await read('/after the takeover')).toBe(later);
     },
     TIMEOUT_MS,
   );

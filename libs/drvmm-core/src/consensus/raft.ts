@@ -81,6 +81,12 @@ const CATCH_UP_MS = 10;
 const CATCH_UP_ENTRIES = 256;
 /** Followers of a lost leader spread their first attempts over this at most; only after a split vote over all of their timeouts. */
 const FIRST_ELECTION_SPREAD_MS = 200;
+/**
+ * A candidate that has known no leader since its start skips a random number of terms, up to this. If a majority has
+ * lost or rolled-back disks, the next term may have had a leader already. Two different entries would then have one
+ * index and term, and no later append would find the conflict.
+ */
+const COLD_START_TERMS = 2 ** 24;
 /** A follower acknowledges entries before it applies the earlier ones: the leader waits only for the former. */
 const APPLY_WITHIN_MS = 4;
 /** So many are worth a tick of their own, while the leader is busy with the acknowledgement. */
@@ -207,6 +213,7 @@ export class Raft {
 
   #role = RaftRole.Follower;
   #leader: ReplicaId = NO_REPLICA;
+  #hasKnownLeader = false;
   #term: number;
   #votedFor: ReplicaId;
   readonly #log: RaftLog;
@@ -507,7 +514,7 @@ export class Raft {
       this.#setRole(RaftRole.PreCandidate);
       this.#votes.set(this.id, true);
     } else {
-      this.#term++;
+      this.#term += this.#hasKnownLeader ? 1 : 1 + Math.floor(this.#random() * COLD_START_TERMS);
       this.#votedFor = this.id;
       this.#isHardStateDirty = true;
       this.#verified = this.#commit;
@@ -621,6 +628,7 @@ export class Raft {
     }
     this.#applyDeadlineMs = null;
     this.#role = role;
+    this.#hasKnownLeader ||= this.#leader !== NO_REPLICA;
     this.#effects.push({ kind: 'role', role, term: this.#term, leader: this.#leader });
   }
 
