@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
@@ -46,7 +46,7 @@ describeWith('qemu')('The snapshot of a stopped guest with two disks', () => {
     ).toBe('blank\nblank');
   });
 
-  test('is not restored later if a guest has locked the disk', async () => {
+  test('is not restored later if a guest has locked the disk, but an interrupted restore is', async () => {
     using qemu = spawn(
       'qemu-system-x86_64',
       '-S -nodefaults -display none -qmp stdio -drive file=guest1.qcow2'.split(' '),
@@ -56,6 +56,10 @@ describeWith('qemu')('The snapshot of a stopped guest with two disks', () => {
     while (!String((await once(qemu.stdout, 'data'))[0]).includes('return'));
     await expect(change('restore')).rejects.toThrow('lock');
     expect(existsSync(`${cwd}/guest1.restoring`)).toBe(false);
+
+    writeFileSync(`${cwd}/guest1.restoring`, 'drvs:earlier');
+    await expect(change('restore')).rejects.toThrow('lock');
+    expect(readFileSync(`${cwd}/guest1.restoring`, 'utf8')).toBe('drvs:earlier');
   }, 60_000);
 
   test('does not count if only one has it, and can be made again', async () => {

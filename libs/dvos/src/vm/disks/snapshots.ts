@@ -13,9 +13,17 @@ const COPY =
 const FLASH_SCRIPTS = { create: `${COPY} "$1" "$2"`, delete: 'rm -f "$2"', restore: `${COPY} "$2" "$1"` };
 const LIST = `${DISK_FUNCTIONS}true </pool/home; printf '['; comma=
 [ ! -e "$1.qcow2" ] || for file in $(disks_of "$1"); do printf "$comma"; comma=,; qemu-img info -U -f qcow2 --output json "$file"; done; echo ']'`;
-/** A restore that cannot begin, as on a disk that a guest has locked, must not happen at a later boot. */
-const RESTORE = `${DISK_FUNCTIONS}printf %s "$2" >"$1.part"; sync "$1.part"; mv "$1.part" "$1.restoring"; sync /pool/home
-qemu-img snapshot -a "$2" "$1.qcow2" || { rm "$1.restoring"; sync /pool/home; exit 1; }
+/**
+ * A restore that cannot begin, as on a disk that a guest has locked, must not happen at a later boot. An earlier one
+ * that was interrupted must still be finished then.
+ */
+const RESTORE = `${DISK_FUNCTIONS}mark() { printf %s "$2" >"$1.part"; sync "$1.part"; mv "$1.part" "$1.restoring"; }
+earlier=; [ ! -e "$1.restoring" ] || earlier=$(cat "$1.restoring")
+mark "$1" "$2"; sync /pool/home
+if ! qemu-img snapshot -a "$2" "$1.qcow2"; then
+  if [ -n "$earlier" ]; then mark "$1" "$earlier"; else rm "$1.restoring"; fi
+  sync /pool/home; exit 1
+fi
 finish_restore "$1"`;
 
 /** A guest with the names of the snapshots in each of its disks. It has no disks before its first boot. */
