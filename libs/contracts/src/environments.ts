@@ -14,6 +14,8 @@ export const environmentPrefix = (version: string): string =>
 export const PIP_PREFIX = 'pip::';
 /** The build by which conda lists a package that pip has installed. */
 export const PIP_BUILD = 'pypi_0';
+/** The normal form of PEP 503. */
+export const pipName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '-');
 export const DEFAULT_CHANNEL = 'conda-forge';
 
 const CHANNEL = /[a-z0-9][\w.-]*(\/label\/[\w.-]+)?/.source;

@@ -7,6 +7,7 @@ import {
   msg,
   type OperationKind,
   packageName,
+  pipName,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -34,7 +35,6 @@ import {
   EnvironmentDeletion,
   environmentSteps,
 } from './environment-steps.js';
-import { pipName } from './package-entry.js';
 import { kernelsOf, withKernels, withLines } from './package-list.js';
 
 const LogChunk = z.object({ line: z.string() });

@@ -1,5 +1,5 @@
 /** Reads one entry of a list or a file: a match specification of conda, or a requirement of pip. */
-import { PackageSpec, PIP_BUILD, PIP_PREFIX, packageName } from '@drvs/contracts';
+import { PackageSpec, PIP_BUILD, PIP_PREFIX, packageName, pipName } from '@drvs/contracts';
 
 /** Why an entry must change. */
 export type Problem = 'syntax' | 'path' | 'index' | 'url' | 'file';
@@ -155,6 +155,3 @@ export function pipEntry(line: string, isExported: boolean): Entry {
   if (marker && !/["']/.test(marker)) return { problem: 'syntax' };
   return { spec, omitted: text === plain ? undefined : 'hash' };
 }
-
-/** The normal form of PEP 503. */
-export const pipName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '-');

@@ -33,48 +33,53 @@ export function requireRoomToResume(drvm: DrvmRow, { slices }: ResizePlan): void
   }
 }
 
-/** A disk cannot shrink again, so this comes after all that can fail. @returns warnings */
-export async function growGuestDisks(
+/** Tells running guests of new resources. Other guests get them at their next boot. @returns warnings */
+async function growRunning<M extends 'guest.growDisks' | 'guest.grow'>(
   links: AgentLinks,
   drvm: SpecifiedDrvm,
-  diskGiB: number,
+  method: M,
+  params: ContainerParams<M>,
+  warnings: { ifSuspended: string; ifFailed: (error: Error) => string },
 ): Promise<string[]> {
   if (vmSpecOf(drvm) === undefined) return [];
-  if (drvm.suspendedAt !== null)
-    return ['the disks grow when the guests are next restarted, not when they resume'];
+  if (drvm.suspendedAt !== null) return [warnings.ifSuspended];
   if (drvm.wantedState !== 'running') return [];
   const { nodeId: id, node } = primarySliceOf(drvm);
   return links
-    .callContainer(
-      { id, name: node.name },
-      drvm.id,
-      'guest.growDisks',
-      { diskGiB },
-      { timeoutMs: GROW_TIMEOUT_MS },
-    )
+    .callContainer({ id, name: node.name }, drvm.id, method, params, { timeoutMs: GROW_TIMEOUT_MS })
     .then(
       ({ result }) => result.warnings,
-      (error: Error) => [`the disks grow when the guests are next restarted: ${error.message}`],
+      (error: Error) => [warnings.ifFailed(error)],
     );
 }
 
+/** A disk cannot shrink again, so this comes after all that can fail. @returns warnings */
+export const growGuestDisks = (links: AgentLinks, drvm: SpecifiedDrvm, diskGiB: number): Promise<string[]> =>
+  growRunning(
+    links,
+    drvm,
+    'guest.growDisks',
+    { diskGiB },
+    {
+      ifSuspended: 'the disks grow when the guests are next restarted, not when they resume',
+      ifFailed: (error) => `the disks grow when the guests are next restarted: ${error.message}`,
+    },
+  );
+
 /** @param slices with the amounts that have grown in total. @returns warnings */
-export async function growGuests(
+export const growGuests = (
   links: AgentLinks,
   drvm: SpecifiedDrvm,
   slices: ContainerParams<'guest.grow'>['slices'],
-): Promise<string[]> {
-  if (vmSpecOf(drvm) === undefined) return [];
-  if (drvm.suspendedAt !== null)
-    return ['new CPUs and memory reach the guests when they are next restarted, not when they resume'];
-  if (drvm.wantedState !== 'running') return [];
-  const { nodeId: id, node } = primarySliceOf(drvm);
-  return links
-    .callContainer({ id, name: node.name }, drvm.id, 'guest.grow', { slices }, { timeoutMs: GROW_TIMEOUT_MS })
-    .then(
-      ({ result }) => result.warnings,
-      (error: Error) => [
+): Promise<string[]> =>
+  growRunning(
+    links,
+    drvm,
+    'guest.grow',
+    { slices },
+    {
+      ifSuspended: 'new CPUs and memory reach the guests when they are next restarted, not when they resume',
+      ifFailed: (error) =>
         `new CPUs and memory reach the guests when they are next restarted: ${error.message}`,
-      ],
-    );
-}
+    },
+  );

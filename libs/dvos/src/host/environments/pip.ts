@@ -7,6 +7,7 @@ import {
   PIP_PREFIX,
   type Platform,
   packageName,
+  pipName,
 } from '@drvs/contracts';
 import { z } from 'zod';
 import { ACTIVATE } from './micromamba.js';
@@ -51,8 +52,6 @@ export const listCommand = (version: string): string[] => pipCommand(version, ''
 
 export const freezeCommand = (version: string): string[] => pipCommand(version, '', ['freeze']);
 
-const normalized = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '-');
-
 const Listing = z.array(z.object({ name: z.string(), version: z.string() }));
 
 /**
@@ -62,11 +61,11 @@ const Listing = z.array(z.object({ name: z.string(), version: z.string() }));
 export function addedPackages(before: string, after: string, frozen: string): string[] {
   const specsOf = (output: string): string[] =>
     Listing.parse(JSON.parse(/^\[.*\]$/m.exec(output)?.[0] ?? output)).map(
-      ({ name, version }) => `${normalized(name)}=${version}=${PIP_BUILD}`,
+      ({ name, version }) => `${pipName(name)}=${version}=${PIP_BUILD}`,
     );
   const known = new Set(specsOf(before));
   const urls = new Map(
-    frozen.matchAll(/^(\S+) @ ((?:git\+)?https?:\S+)$/gm).map(([, name, url]) => [normalized(name!), url]),
+    frozen.matchAll(/^(\S+) @ ((?:git\+)?https?:\S+)$/gm).map(([, name, url]) => [pipName(name!), url]),
   );
   return specsOf(after).flatMap((spec) => {
     const url = urls.get(packageName(spec));
