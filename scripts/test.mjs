@@ -185,7 +185,8 @@ async function simulate() {
     isBackground: true,
   });
   const [result, seconds] = [code === 0 ? 'passed' : 'failed', (Date.now() - startedAt) / 1_000];
-  if (isRecorded && !interrupted) record.add(SIMULATOR, { result, seconds, commit: commits[SIMULATOR] });
+  if (interrupted) return;
+  if (isRecorded) record.add(SIMULATOR, { result, seconds, commit: commits[SIMULATOR] });
   if (code === 0) passed++;
   else {
     failed++;
