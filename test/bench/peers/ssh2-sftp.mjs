@@ -1,4 +1,4 @@
-// Bare ssh2 in front of OpenSSH's sftp-server, with the gateway's ciphers. Arguments: a port of 127.0.0.1, and a key pair's file.
+// Bare ssh2 in front of OpenSSH's sftp-server, with the gateway's cipher. Arguments: a port of 127.0.0.1, and a key pair's file.
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import ssh2 from 'ssh2';
@@ -17,7 +17,7 @@ function serve(channel) {
 }
 
 new ssh2.Server(
-  { hostKeys: [readFileSync(keyFile)], algorithms: { cipher: ['aes128-gcm@openssh.com', 'aes128-ctr'] } },
+  { hostKeys: [readFileSync(keyFile)], algorithms: { cipher: ['aes128-gcm@openssh.com'] } },
   (client) => {
     client.on('error', () => {});
     client.on('authentication', (attempt) =>

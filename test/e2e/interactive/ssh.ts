@@ -85,6 +85,9 @@ export function sshTests() {
       '-oKexAlgorithms=diffie-hellman-group18-sha512,diffie-hellman-group-exchange-sha256',
     ])
       expect((await attempt(`ssh ${option} lab@drvs true`)).stderr).toContain('no matching');
+    expect(await run('ssh -v lab@drvs true 2>&1 | grep -o "cipher: [^ ]*"')).toBe(
+      'cipher: aes128-gcm@openssh.com\n'.repeat(2),
+    );
     await run('ssh -c aes128-ctr -oKexAlgorithms=diffie-hellman-group14-sha256 lab@drvs true');
   });
 

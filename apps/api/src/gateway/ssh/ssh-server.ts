@@ -7,6 +7,7 @@ import { DrvmLink } from '../drvm-link.js';
 import { Listener } from '../listener.js';
 import type { GatewaySettings } from '../protocol.js';
 import type { Sessions } from '../sessions.js';
+import { peekCiphers } from './client-ciphers.js';
 import { parsedKey, sshFingerprint } from './keys.js';
 import { SshConnection } from './ssh-connection.js';
 
@@ -19,8 +20,12 @@ const MAX_PENDING_PER_NETWORK = 100;
 const FAILURE_RATE = { perSecond: 0.5, burst: 60 };
 const MAX_ATTEMPTS = 30;
 const LOGIN_TIMEOUT_MS = 120_000;
+const SOFTWARE = 'DRVS';
+const VERSION_LINE = Buffer.from(`SSH-2.0-${SOFTWARE}\r\n`);
+/** A client that knows one of these is offered no other: OpenSSH prefers AES-CTR, whose MAC costs more than the encryption. */
+const FAST_CIPHERS = ['aes128-gcm@openssh.com', 'aes256-gcm@openssh.com'] as const;
 /** Without its optional native module, ssh2 runs ChaCha20-Poly1305 several times slower, and clients would prefer that. */
-const CIPHERS = ['aes128-gcm@openssh.com', 'aes256-gcm@openssh.com', 'aes128-ctr', 'aes256-ctr'] as const;
+const CIPHERS = [...FAST_CIPHERS, 'aes128-ctr', 'aes256-ctr'] as const;
 const MACS = [
   'hmac-sha2-256-etm@openssh.com',
   'hmac-sha2-512-etm@openssh.com',
@@ -49,9 +54,9 @@ export class SshServer {
   readonly #logger = new Logger('SSH');
   readonly #listener = new Listener(
     { highWaterMark: 512 * 1024 },
-    (socket) => this.#admit(socket) && this.#server!.injectSocket(withBatchedWrites(socket)),
+    (socket) => this.#admit(socket) && void this.#greet(socket),
   );
-  #server: ssh2.Server | undefined;
+  #servers: { fast: ssh2.Server; general: ssh2.Server } | undefined;
   readonly #failures = new TokenBuckets();
   /** By address and port. */
   readonly #peers = new Map<string, Peer>();
@@ -67,16 +72,18 @@ export class SshServer {
   }
 
   apply({ host, sshPort, hostKey }: GatewaySettings, onListening: () => void): Promise<void> {
-    this.#server = new ssh2.Server(
-      {
-        hostKeys: [hostKey],
-        ident: 'DRVS',
-        algorithms: { kex: KEY_EXCHANGES, cipher: [...CIPHERS], hmac: [...MACS], compress: ['none'] },
-        keepaliveInterval: 60_000,
-        keepaliveCountMax: 10,
-      },
-      (client, { ip, port }) => this.#authenticate(client, this.#peers.get(`${ip} ${port}`)),
-    );
+    const serverWith = (ciphers: readonly (typeof CIPHERS)[number][]): ssh2.Server =>
+      new ssh2.Server(
+        {
+          hostKeys: [hostKey],
+          ident: SOFTWARE,
+          algorithms: { kex: KEY_EXCHANGES, cipher: [...ciphers], hmac: [...MACS], compress: ['none'] },
+          keepaliveInterval: 60_000,
+          keepaliveCountMax: 10,
+        },
+        (client, { ip, port }) => this.#authenticate(client, this.#peers.get(`${ip} ${port}`)),
+      );
+    this.#servers = { fast: serverWith(FAST_CIPHERS), general: serverWith(CIPHERS) };
     return this.#listener.listen(host, sshPort, onListening);
   }
 
@@ -121,6 +128,16 @@ export class SshServer {
       this.sessions.control.notify('ssh.recordFailure', { address });
     });
     return true;
+  }
+
+  /** A client sends its offer only after the server's version. */
+  async #greet(socket: Socket): Promise<void> {
+    socket.write(VERSION_LINE);
+    const known = await peekCiphers(socket);
+    if (!socket.readable) return void socket.destroy();
+    const { fast, general } = this.#servers!;
+    const server = FAST_CIPHERS.some((cipher) => known.includes(cipher)) ? fast : general;
+    server.injectSocket(withoutVersionLine(withBatchedWrites(socket)));
   }
 
   #refusal(network: string): string | undefined {
@@ -180,6 +197,16 @@ function withBatchedWrites(socket: Socket): Socket {
       setImmediate(() => socket.uncork());
     }
     return write(bytes);
+  };
+  return socket;
+}
+
+/** The first write of ssh2 is the line that the client has already. */
+function withoutVersionLine(socket: Socket): Socket {
+  const { write } = socket;
+  socket.write = (): boolean => {
+    socket.write = write;
+    return true;
   };
   return socket;
 }
