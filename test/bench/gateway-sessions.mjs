@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ssh2 from 'ssh2';
 import { freePort } from './support/ports.mjs';
+import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
 const [PEOPLE, SESSIONS_EACH, MOST_MIB] = [20, 25, 200];
@@ -12,6 +13,7 @@ const port = await freePort();
 process.env.DRVS_SSH_PORT = String(port);
 const stack = await startStack(1);
 const clients = [];
+const report = new Report();
 
 /** @returns {Promise<string>} the private key */
 async function addPerson(name) {
@@ -63,14 +65,20 @@ try {
   const peakMiB = () => Math.round(/VmHWM:\s+(\d+)/.exec(readFileSync(status, 'utf8'))[1] / 1_024);
   const channels = [];
   for (let person = 0; person < PEOPLE; person++) {
-    if (person % 4 === 0) console.log(`${channels.length} sessions: ${peakMiB()} MiB`);
+    if (person % 4 === 0) console.error(`  ${channels.length} sessions: ${peakMiB()} MiB`);
     const key = await addPerson(`person${person}`);
     for (let nth = 0; nth < SESSIONS_EACH; nth++) channels.push(await openSession('lab', key));
   }
   for (let round = 0; round < 20; round++)
     await Promise.all(channels.map((channel, nth) => echo(channel, `${round} ${nth}\n`)));
-  console.log(`${channels.length} sessions that type: ${peakMiB()} MiB (at most ${MOST_MIB})`);
+  report.add({
+    name: `the gateway's peak memory with ${channels.length} sessions that type`,
+    unit: 'MiB',
+    ours: [peakMiB()],
+    wanted: { most: MOST_MIB },
+  });
 } finally {
   for (const client of clients) client.destroy();
   await stack.stop();
 }
+report.end();

@@ -10,6 +10,7 @@ import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
 import { WebSocketServer } from 'ws';
 import { RpcPeer } from '../../libs/contracts/dist/index.js';
+import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 
 const { WebSocketPipe } = await source('apps/node-agent/src/pipes/web-socket-pipe.ts');
@@ -17,6 +18,7 @@ const { WebSocketPipe } = await source('apps/node-agent/src/pipes/web-socket-pip
 const CONTAINERS = 3;
 const SETTLE_MS = 10_000;
 const BOUND_MIB = 120;
+const report = new Report();
 const EC = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
@@ -92,19 +94,10 @@ try {
     pids.push((await channel.call('drvm.start', spec, { timeoutMs: 120_000 })).result.osPid);
   }
   await pause(SETTLE_MS);
-  const nothing = residentMiB(peer.pid);
-  const rows = [
-    ['agent', residentMiB(agent.pid)],
-    ['container (median of 3)', pids.map(residentMiB).sort((a, b) => a - b)[1]],
-  ];
-  for (const [name, mib] of rows) {
-    const verdict = mib <= BOUND_MIB ? 'within' : 'OVER';
-    console.log(
-      `idle ${name}: ${mib.toFixed(1)} MiB, ${verdict} the bound of ${BOUND_MIB}; ` +
-        `${(mib / nothing).toFixed(2)} × a Node process that does nothing (${nothing.toFixed(1)} MiB)`,
-    );
-    if (mib > BOUND_MIB) process.exitCode = 1;
-  }
+  const add = (what, ours, wanted) => report.add({ name: `memory of ${what}`, unit: 'MiB', ours, wanted });
+  add('an empty Node process', [residentMiB(peer.pid)]);
+  add('an idle agent', [residentMiB(agent.pid)], { most: BOUND_MIB });
+  add('an idle container', pids.map(residentMiB), { most: BOUND_MIB });
 } finally {
   peer.kill('SIGKILL');
   // Ends its containers too.
@@ -114,3 +107,4 @@ try {
   server.close();
   rmSync(data, { recursive: true, force: true });
 }
+report.end();

@@ -1,11 +1,13 @@
 // Runs the benchmarks, one after another (they would take each other's time), and prints each figure as a ratio to a peer
 // that ran in turn with ours. `npm run bench` all, `npm run bench -- migration ipc` some, `-- --list` their names.
 // `ipc/local,remote` runs parts of one that has parts; flags such as --json are handed on.
+// `-- --write [NAME…]` puts the figures into docs/performance.md (support/publish.mjs).
 // `-- --against COMMIT [PATH…]` instead compares the main paths (support/main-paths.mjs) with that commit.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { publish, publishedBenchmarks } from './support/publish.mjs';
 
 const folder = dirname(fileURLToPath(import.meta.url));
 const entryOf = (entry) => {
@@ -44,10 +46,23 @@ if (unknown.length > 0) {
   console.error(`There is no benchmark ${unknown.join(', ')}. There are: ${[...known.keys()].join(', ')}.`);
   process.exit(2);
 }
+const isWriting = flags.includes('--write');
+if (isWriting && (flags.length > 1 || wanted.some((parts) => parts.length > 1))) {
+  console.error('--write takes whole benchmarks, and no other flag.');
+  process.exit(2);
+}
+const all = [...(isWriting ? publishedBenchmarks() : known.keys())].map((name) => [name]);
 let failed = 0;
-for (const [name, ...parts] of wanted.length > 0 ? wanted : known.keys().map((name) => [name])) {
+for (const [name, ...parts] of wanted.length > 0 ? wanted : all) {
   console.error(`\n${name}`);
-  const { status } = spawnSync(process.execPath, [known.get(name), ...parts, ...flags], { stdio: 'inherit' });
-  if (status !== 0) failed++;
+  const args = [known.get(name), ...parts, ...(isWriting ? [] : flags)];
+  const run = (env = {}) =>
+    spawnSync(process.execPath, args, { stdio: 'inherit', env: { ...process.env, ...env } }).status === 0;
+  if (isWriting)
+    await publish(name, run).catch(({ message }) => {
+      console.error(`${name} is not written: ${message}`);
+      failed++;
+    });
+  else if (!run()) failed++;
 }
 process.exit(failed === 0 ? 0 : 1);

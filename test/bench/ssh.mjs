@@ -38,7 +38,7 @@ async function compareCopies(name, measure) {
       all.push(await measure(host, host === 'drvs' ? '/home/copy' : file('copy')));
   const row = { name, unit: 'MiB/s', ours: rates.drvs };
   report.add({ ...row, peer: 'bare ssh2', peers: rates.ssh2, wanted: { least: 0.6 } });
-  report.add({ ...row, peer: 'OpenSSH', peers: rates.openssh });
+  report.add({ ...row, peer: 'OpenSSH', peers: rates.openssh, wanted: { least: 0.5 } });
 }
 
 async function p99OfReads() {
@@ -67,7 +67,7 @@ async function compareReads() {
     name: 'p99 of API reads during four transfers',
     unit: 'ms',
     ours,
-    peer: 'none',
+    peer: 'no transfer',
     peers,
     wanted: { most: 1.3 },
   });
@@ -114,7 +114,7 @@ try {
     `the first command, which starts the login task: ${Math.round(1_000 * (await seconds('ssh -F config drvs true')))} ms`,
   );
   await compare(
-    { name: 'a command', unit: 'ms', wanted: { most: 2 } },
+    { name: 'an SSH command', unit: 'ms', wanted: { most: 2 } },
     15,
     async (host) => 1_000 * (await seconds(`ssh -F config ${host} true`)),
   );
@@ -125,15 +125,22 @@ try {
   );
   const peakMiB = () =>
     Math.round(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1] / 1_024);
-  const beforeMiB = peakMiB();
-  await compareCopies('scp of 1 GiB, in', (host, path) =>
+  await compareCopies('`scp` of 1 GiB in', (host, path) =>
     rate(host === 'drvs' ? `ssh -F config drvs rm -f ${path}` : `rm -f ${path}`, `large ${host}:${path}`),
   );
-  await compareCopies('scp of 1 GiB, out', (host, path) =>
-    rate('test ! -e back || cmp back large; rm -f back', `${host}:${path} back`),
-  );
+  const peaks = [];
+  await compareCopies('`scp` of 1 GiB out', async (host, path) => {
+    const result = await rate('test ! -e back || cmp back large; rm -f back', `${host}:${path} back`);
+    if (host === 'drvs') peaks.push(peakMiB());
+    return result;
+  });
   await compareReads();
-  console.log(`the gateway's peak memory: ${beforeMiB} MiB before the copies, ${peakMiB()} MiB after`);
+  report.add({
+    name: "the gateway's peak memory after those copies",
+    unit: 'MiB',
+    ours: peaks,
+    wanted: { most: 200 },
+  });
 } finally {
   sshd?.kill();
   bare?.kill();

@@ -1,5 +1,5 @@
 // Six CPU-bound processes in a DRVM over three nodes that give a third of a core each, against the same six in a DRVM with
-// one such node. Rounds alternate; printed is the ratio of the times (3 would be perfect).
+// one such node. Rounds alternate; a ratio of 3 would be perfect.
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { Report } from '../../../test/bench/support/report.mjs';
 
 const ROUNDS = 3;
 const PROCESSES = 6;
@@ -19,7 +20,7 @@ const folder = await mkdtemp(join(tmpdir(), 'drvs-bench-'));
 const env = { ...process.env, HOME: folder };
 const drvs = async (...args) =>
   (await run(join(root, 'drvs'), args, { cwd: folder, env, maxBuffer: 1 << 26 })).stdout;
-const median = (values) => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)];
+const report = new Report();
 const port = await new Promise((resolve) => {
   const server = createServer().listen(0, '127.0.0.1', () => {
     const { port: found } = server.address();
@@ -59,15 +60,19 @@ try {
   const rows = [];
   for (let round = 0; round < ROUNDS; round++)
     rows.push({ one: await secondsIn('one'), three: await secondsIn('three') });
-  const ratios = rows.map(({ one, three }) => one / three);
-  const spread = (values) =>
-    `${median(values).toFixed(2)} [${Math.min(...values).toFixed(2)}..${Math.max(...values).toFixed(2)}]`;
-  console.log(`one node:    ${spread(rows.map(({ one }) => one))} s`);
-  console.log(`three nodes: ${spread(rows.map(({ three }) => three))} s`);
-  console.log(`ratio:       ${spread(ratios)}   (goal: at least 2.5)`);
+  const ratesOf = (side) => rows.map((row) => PROCESSES / row[side]);
+  report.add({
+    name: 'six processes on three nodes of ⅓ core',
+    unit: 'processes/s',
+    ours: ratesOf('three'),
+    peer: 'one such node',
+    peers: ratesOf('one'),
+    wanted: { least: 2.5 },
+  });
 } finally {
   await drvs('down', '--purge', '--yes', '--data', join(folder, 'data')).catch((error) =>
     console.error(error.stderr),
   );
   await rm(folder, { recursive: true, force: true });
 }
+report.end();

@@ -1,7 +1,8 @@
 // Processes made and waited for by a guest, per second on one vCPU, against the host's own shell, which forks as often.
 import { spawnSync } from 'node:child_process';
+import { Report } from '../../../test/bench/support/report.mjs';
 import { startAlone } from './support/alone.mjs';
-import { loopOf, median } from './support/wat.mjs';
+import { loopOf } from './support/wat.mjs';
 
 const RUNS = 5;
 const COUNT = 3_000;
@@ -51,7 +52,7 @@ function shellPerSecond() {
 }
 
 const drvm = await startAlone();
-const results = [];
+const report = new Report();
 try {
   await drvm.write('/empty', '(module (memory (export "memory") 1) (func (export "_start")))');
   for (const { name, make, goal } of cases) {
@@ -63,26 +64,11 @@ try {
       ours.push(COUNT / (await drvm.run(`/${name}`)));
       peers.push(shellPerSecond());
     }
-    const ratio = median(ours.map((rate, run) => rate / peers[run]));
-    results.push({
-      name: `processes.${name}`,
-      unit: '1/s',
-      ours: median(ours),
-      sh: median(peers),
-      ratio,
-      goal,
-    });
+    const row = { name: `${name.replace('.', ', ')} and wait, on the primary`, unit: 'processes/s', ours };
+    report.add({ ...row, peer: 'the host’s sh', peers });
+    if (goal !== undefined) report.add({ ...row, wanted: { least: goal } });
   }
 } finally {
   await drvm.close();
 }
-if (process.argv.includes('--json')) console.log(JSON.stringify(results));
-else {
-  for (const { name, ours, sh, ratio, goal } of results) {
-    const judged =
-      goal === undefined ? '' : ours >= goal ? ', as fast as wanted' : `, BELOW the ${goal} wanted`;
-    console.log(
-      `${name.padEnd(24)} ${Math.round(ours)}/s, sh ${Math.round(sh)}/s: ${ratio.toFixed(2)}×${judged}`,
-    );
-  }
-}
+report.end();

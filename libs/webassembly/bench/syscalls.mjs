@@ -1,7 +1,8 @@
 // System calls of a guest on its home node, per second, against the same program on node:wasi.
 import { WASI } from 'node:wasi';
+import { Report } from '../../../test/bench/support/report.mjs';
 import { startAlone } from './support/alone.mjs';
-import { loopOf, median, wat } from './support/wat.mjs';
+import { loopOf, wat } from './support/wat.mjs';
 
 const RUNS = 5;
 const IMPORTS = `
@@ -67,36 +68,14 @@ function peerPerSecond({ ours, count }) {
   return rates;
 }
 
-const results = [];
+const report = new Report();
 try {
   for (const kind of cases) {
-    const ours = await oursPerSecond(kind);
-    const peers = peerPerSecond(kind);
-    const spread = (values) => ({
-      median: median(values),
-      min: Math.min(...values),
-      max: Math.max(...values),
-    });
-    results.push({
-      name: `syscalls.${kind.name}`,
-      unit: 'calls/s',
-      ours: spread(ours),
-      peer: kind.peerName,
-      peers: spread(peers),
-      ratio: median(ours) / median(peers),
-      goal: kind.goal,
-    });
+    const row = { name: `\`${kind.name}\` on the primary`, unit: 'calls/s', ours: await oursPerSecond(kind) };
+    report.add({ ...row, peer: kind.peerName, peers: peerPerSecond(kind) });
+    if (kind.goal !== undefined) report.add({ ...row, wanted: { least: kind.goal } });
   }
 } finally {
   await drvm.close();
 }
-if (process.argv.includes('--json')) console.log(JSON.stringify(results));
-else {
-  for (const { name, ours, peer, peers, ratio, goal } of results) {
-    const judged =
-      goal === undefined ? '' : ours.median >= goal ? ', as fast as wanted' : `, BELOW the ${goal} wanted`;
-    console.log(
-      `${name.padEnd(24)} ${Math.round(ours.median)}/s, ${peer} ${Math.round(peers.median)}/s: ${ratio.toFixed(2)}×${judged}`,
-    );
-  }
-}
+report.end();

@@ -1,4 +1,6 @@
 // The figures of a benchmark: printed as a table with a verdict for each target, or as one JSON value with --json.
+import { appendFileSync } from 'node:fs';
+
 const sorted = (values) => [...values].sort((a, b) => a - b);
 
 export const median = (values) => sorted(values)[values.length >> 1];
@@ -9,44 +11,41 @@ export const quantile = (values, part) =>
 
 const spread = (values) => ({ median: median(values), min: Math.min(...values), max: Math.max(...values) });
 
-const digits = (value) =>
+export const digits = (value) =>
   Math.abs(value) >= 100 || Number.isInteger(value) ? value.toFixed(0) : value.toPrecision(3);
 const inWords = ({ median: middle, min, max }) =>
   min === max ? digits(middle) : `${digits(middle)} [${digits(min)}..${digits(max)}]`;
 
+/**
+ * @param ours one value for each round; `peers` those of the same rounds
+ * @param wanted `{ least }` or `{ most }` of the ratio where there is a peer, else of our median
+ */
+export function rowOf({ name, unit, ours, peer = null, peers = null, wanted = null }) {
+  const ratios = peers === null ? null : ours.map((own, round) => own / peers[round]);
+  const judged = median(ratios ?? ours);
+  const isMet = wanted?.least === undefined ? judged <= wanted?.most : judged >= wanted.least;
+  return {
+    name,
+    unit,
+    ours: spread(ours),
+    peer,
+    peers: peers === null ? null : spread(peers),
+    ratio: ratios === null ? null : median(ratios),
+    ratios: ratios === null ? null : spread(ratios),
+    wanted,
+    verdict: wanted === null ? null : isMet ? 'met' : 'missed',
+  };
+}
+
 export class Report {
   #rows = [];
 
-  /**
-   * @param ours one value for each round; `peers` those of the same rounds
-   * @param wanted `{ least }` or `{ most }` of the ratio where there is a peer, else of our median
-   */
-  add({ name, unit, ours, peer = null, peers = null, wanted = null, ratio = null }) {
-    const ratios =
-      ratio !== null ? [ratio] : peers === null ? null : ours.map((own, round) => own / peers[round]);
-    const judged = ratios === null ? median(ours) : median(ratios);
-    const verdict =
-      wanted === null
-        ? null
-        : wanted.least !== undefined
-          ? judged >= wanted.least
-            ? 'met'
-            : 'missed'
-          : judged <= wanted.most
-            ? 'met'
-            : 'missed';
-    this.#rows.push({
-      name,
-      unit,
-      ours: spread(ours),
-      peer,
-      peers: peers === null ? null : spread(peers),
-      ratio: ratios === null ? null : median(ratios),
-      ratios: ratios === null ? null : spread(ratios),
-      wanted,
-      verdict,
-    });
-    const row = this.#rows.at(-1);
+  /** @param measurement as for `rowOf`. Its rounds also go to the file BENCH_ROUNDS, from which `--write` reads them. */
+  add(measurement) {
+    if (process.env.BENCH_ROUNDS)
+      appendFileSync(process.env.BENCH_ROUNDS, `${JSON.stringify(measurement)}\n`);
+    const row = rowOf(measurement);
+    this.#rows.push(row);
     console.error(`  ${lineOf(row)}`);
     return row;
   }
@@ -62,7 +61,7 @@ export class Report {
   }
 }
 
-const targetOf = ({ least, most }) => (least === undefined ? `≤ ${most}` : `≥ ${least}`);
+export const targetOf = ({ least, most }) => (least === undefined ? `≤ ${most}` : `≥ ${least}`);
 
 function tableOf(rows) {
   const head = ['what', 'ours', 'peer', 'ratio', 'wanted'];
@@ -73,6 +72,11 @@ function tableOf(rows) {
     ratios ? inWords(ratios) : '',
     wanted ? `${targetOf(wanted)}: ${verdict}` : '',
   ]);
+  return markdownTable([head, ...body]);
+}
+
+/** @param rows the head and the body, each row a list of cells */
+export function markdownTable([head, ...body]) {
   const widths = head.map((_, at) => Math.max(...[head, ...body].map((cells) => cells[at].length)));
   return [head, widths.map((width) => '-'.repeat(width)), ...body]
     .map((cells) => `| ${cells.map((cell, at) => cell.padEnd(widths[at])).join(' | ')} |`)

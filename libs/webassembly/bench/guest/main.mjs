@@ -1,9 +1,10 @@
 // What instrumentation costs: the same program plain and instrumented, in turns, in one process.
-// Compares processor time of the thread. Prints one line per kernel, the geometric mean, and with --json the rows of `drvs bench --json`.
+// Compares processor time of the thread. Reports each kernel and their geometric mean.
 //   node libs/webassembly/bench/guest/main.mjs [--json] [--rounds 7] [KERNEL...]
 import { mkdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { Report } from '../../../../test/bench/support/report.mjs';
 
 const root = resolve(fileURLToPath(import.meta.url), '../../../../..');
 const load = (path) => import(pathToFileURL(join(root, path)).href);
@@ -76,18 +77,12 @@ function runInstrumented(miniature) {
   return [cpuMs() - start, new TextDecoder().decode(output)];
 }
 
-const spread = (values) => {
-  const sorted = [...values].sort((a, b) => a - b);
-  return { median: sorted[sorted.length >> 1], min: sorted[0], max: sorted.at(-1) };
-};
-
 async function measure(name, rounds) {
   const bytes = await readFile(join(root, 'libs/dvos/dist/guest/bench', `${name}.wasm`));
   const instrumented = instrument(bytes).module;
   const plainModule = new WebAssembly.Module(bytes);
   const plain = [];
   const ours = [];
-  const ratios = [];
   for (let round = -1; round < rounds; round++) {
     const [plainMs, expected] = runPlain(plainModule);
     const [oursMs, actual] = runInstrumented(
@@ -97,48 +92,38 @@ async function measure(name, rounds) {
     if (round < 0) continue; // warms the compiler up
     plain.push(plainMs);
     ours.push(oursMs);
-    ratios.push(oursMs / plainMs);
   }
-  const ratio = spread(ratios);
-  return {
-    name: `guest ${name}`,
-    unit: 'ms',
-    ours: spread(ours),
-    peer: 'the same module, not instrumented',
-    peers: spread(plain),
-    ratio: ratio.median,
-    ratios: ratio,
-    growth: instrumented.length / bytes.length,
-  };
+  return { unit: 'ms', ours, peer: 'not instrumented', peers: plain };
 }
 
-export async function benchGuest({ rounds = 7, only = [] } = {}) {
-  await mkdir(join(root, 'libs/dvos/dist/guest/bench'), { recursive: true });
-  await buildGuests({ folder: 'bench' });
-  const rows = [];
-  for (const name of [...KERNELS, LARGE]) {
-    if (only.length > 0 && !only.includes(name)) continue;
-    const row = await measure(name, rounds);
-    const { median, min, max } = row.ratios;
-    console.error(
-      `${row.name.padEnd(18)} ${median.toFixed(2)} (${min.toFixed(2)} to ${max.toFixed(2)}) times the plain ${row.peers.median.toFixed(0)} ms`,
-    );
-    rows.push(row);
-  }
-  const kernels = rows.filter(({ name }) => name !== `guest ${LARGE}`);
-  if (kernels.length > 1) {
-    const mean = Math.exp(kernels.reduce((sum, { ratio }) => sum + Math.log(ratio), 0) / kernels.length);
-    console.error(`geometric mean     ${mean.toFixed(2)} over ${kernels.length} kernels`);
-    rows.push({ name: 'guest geometric mean', unit: 'ratio', ratio: mean });
-  }
-  return rows;
-}
+/** Of several kernels' times, round by round. */
+const geometricMeans = (times) =>
+  times[0].map((_, round) =>
+    Math.exp(times.reduce((sum, each) => sum + Math.log(each[round]), 0) / times.length),
+  );
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
-  const args = process.argv.slice(2);
-  const at = args.indexOf('--rounds');
-  const rounds = at >= 0 ? Number(args.splice(at, 2)[1]) : 7;
-  const only = args.filter((arg) => !arg.startsWith('--'));
-  const rows = await benchGuest({ rounds, only });
-  if (args.includes('--json')) console.log(JSON.stringify(rows, null, 2));
+const args = process.argv.slice(2);
+const at = args.indexOf('--rounds');
+const rounds = at >= 0 ? Number(args.splice(at, 2)[1]) : 7;
+const only = args.filter((arg) => !arg.startsWith('--'));
+await mkdir(join(root, 'libs/dvos/dist/guest/bench'), { recursive: true });
+await buildGuests({ folder: 'bench' });
+const report = new Report();
+const kernels = [];
+for (const name of [...KERNELS, LARGE].filter((name) => only.length === 0 || only.includes(name))) {
+  const row = await measure(name, rounds);
+  if (name === LARGE) report.add({ ...row, name: 'run time of a small SQL engine', wanted: { most: 2 } });
+  else {
+    report.add({ ...row, name });
+    kernels.push(row);
+  }
 }
+if (kernels.length > 1)
+  report.add({
+    ...kernels[0],
+    name: `run time, geometric mean of ${kernels.length} programs`,
+    ours: geometricMeans(kernels.map(({ ours }) => ours)),
+    peers: geometricMeans(kernels.map(({ peers }) => peers)),
+    wanted: { most: 1.5 },
+  });
+report.end();

@@ -18,5 +18,3 @@ export const loopOf = (count, call) => `
     (drop ${call})
     (local.set $i (i32.add (local.get $i) (i32.const 1)))
     (br_if $next (i32.lt_u (local.get $i) (i32.const ${count}))))`;
-
-export const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
