@@ -241,7 +241,9 @@ export async function eventually<T>(
     } catch (error) {
       last = error;
     }
-    if (Date.now() > deadline) throw new Error(`${what}: not within ${timeoutMs} ms`, { cause: last });
+    // Jest prints no cause.
+    if (Date.now() > deadline)
+      throw new Error(`${what}: not within ${timeoutMs} ms${last ? `: ${last}` : ''}`, { cause: last });
     await pollPause(beganMs, pauseMs);
   }
 }

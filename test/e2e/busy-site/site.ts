@@ -65,21 +65,38 @@ export function setUpBusySite({ start, mpi = LOCAL_MPI, pollSeconds = 1 } = {}) 
         `memory.reserved=${capacity.memoryMiB - NODE_MIB}Mi`,
       );
     }
-    await openSessions();
-    await fillQueue(mpi, pollSeconds);
+    await uploadPrograms();
+    await occupy(mpi, pollSeconds);
   }, SLOW_MS);
 }
 
-async function openSessions() {
+/** Opens the sessions and fills the queue. */
+export async function occupy(mpi = LOCAL_MPI, pollSeconds = 1) {
+  await run(`ssh lab@drvs touch ${HOLD}`);
+  await openSessions();
+  await fillQueue(mpi, pollSeconds);
+}
+
+async function uploadPrograms() {
   writeFileSync(join(folder, 'tool.sif'), busyboxSif('one'));
-  await run(`ssh lab@drvs 'touch ${HOLD}; cat >mpi-squares.c' <${ROOT}/test/support/mpi-squares.c`);
+  await run(`ssh lab@drvs 'cat >mpi-squares.c' <${ROOT}/test/support/mpi-squares.c`);
   await run(`ssh lab@drvs 'cat >tool.sif' <tool.sif`, 'beto');
   await run(`ssh lab@drvs 'cat >chain.py' <${import.meta.dirname}/chain.py`, 'carla');
   await run(
     `ssh lab@drvs 'mkdir -p .local/bin; cd .local/bin; cat >jupyter-lab; chmod +x *' <${ROOT}/test/e2e/interactive/server.py`,
     'dario',
   );
+}
+
+export async function closeSessions() {
+  notebook.destroy();
+  await Promise.all(shells.splice(0).map((shell) => shell.stop()));
+}
+
+export async function openSessions() {
   notebook = await (await enter('jupyterlab', 'dario')).socket();
+  // `expectSessions` notices a reset.
+  notebook.on('error', () => {});
   shells = ['ana', 'eva'].map((user) => begin('ssh -tt lab@drvs', user));
   for (const shell of shells) shell.type('kept=here\n');
   await expectSessions();
@@ -109,7 +126,7 @@ export async function expectSessions() {
     shell.type(`echo $kept-${turn}\n`);
     await shell.shows(`here-${turn}`);
   }
-  const frame = Buffer.of(0x81, 1, turn);
+  const frame = Buffer.of(0x81, 1, turn % 128);
   expect(notebook.readyState).toBe('open');
   notebook.write(frame);
   expect(await once(notebook, 'data')).toEqual([frame]);
@@ -121,15 +138,17 @@ export async function expectSameJobsRun() {
   expect(states).toEqual([...Array(4).fill('RUNNING'), 'PENDING', 'PENDING']);
 }
 
-/** Lets all jobs finish. Each must have started once, and have the right result. */
-export async function expectResults() {
+/**
+ * Lets all jobs finish. Each must have the right result.
+ * @param expectRuns checks a job's record and output, and returns the output of its last run
+ */
+export async function expectResults(expectRuns = expectOneRun) {
   await run(`ssh lab@drvs rm ${HOLD}`);
   const outputs = [];
   for (const [user, id] of owned()) {
     await until(`job ${id} ends`, async () => (await show(id)).endedAt);
     const job = { ...(await show(id)), output: await outputOf(user, id) };
-    expect(job).toEqual({ ...job, state: 'COMPLETED', restarts: 0 });
-    outputs.push(job.output);
+    outputs.push(expectRuns(job));
   }
   const [mpi, container, ...chains] = outputs;
   const n = BigInt(/numbers (\d+)/.exec(mpi)[1]);
@@ -140,6 +159,11 @@ export async function expectResults() {
     const rounds = Number(/^\d+/m.exec(output));
     expect(output).toBe(`started\nrunning\n${rounds} ${chainOf(String(ARRAY[at]), rounds)}\n`);
   }
+}
+
+function expectOneRun(job) {
+  expect(job).toEqual({ ...job, state: 'COMPLETED', restarts: 0 });
+  return job.output;
 }
 
 function chainOf(seed, rounds) {

@@ -35,6 +35,8 @@ export function begin(line, user = 'ana') {
     child[name].on('data', (text) => {
       seen[name] += text;
     });
+  // `shows` and `ended` report a command that has ended early.
+  child.stdin.on('error', () => {});
   children.add(child);
   const ended = once(child, 'close').then(([code]) => {
     children.delete(child);
@@ -45,6 +47,11 @@ export function begin(line, user = 'ana') {
     type: (keys) => child.stdin.write(keys),
     close: () => child.stdin.end(),
     kill: () => process.kill(-child.pid),
+    /** Ends it unless it has ended. */
+    stop: () => {
+      if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid);
+      return ended;
+    },
     shows: (text) =>
       eventually(text, async () => seen.stdout.includes(text) || !children.has(child), WAIT_MS).finally(() =>
         expect(seen).toEqual({ ...seen, stdout: expect.stringContaining(text) }),

@@ -2,6 +2,7 @@ import type { AllocationView, DrvmView, NodeView, Page, Problem } from '@drvs/co
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { addNode, holdOperations, startApi, type TestApi } from '../../../../../test/support/api.js';
 import { TestCluster } from '../../../../../test/support/cluster.js';
+import { expectInventoryOfSlices } from '../../../../../test/support/ledger.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { Database } from '../../platform/database/database.js';
 
@@ -131,14 +132,5 @@ describe('fifty creations at once for the last free resources', () => {
   });
 });
 
-/** What is written as given is what the slices hold, and no node has given more than it has. */
-async function ledgerAddsUp(): Promise<void> {
-  const { unrestricted } = api.app.get(Database);
-  const rows = await unrestricted.$queryRaw<{ fits: boolean; agrees: boolean }[]>`
-    SELECT i.used <= i.total - i.reserved AS fits,
-      i.used = coalesce((SELECT sum(CASE i.class WHEN 'cpuMilli' THEN cpu_milli WHEN 'memoryMiB' THEN memory_mib
-        WHEN 'diskGiB' THEN disk_gib ELSE network_mbps END) FROM slice s WHERE s.node_id = i.node_id), 0) AS agrees
-    FROM inventory i`;
-  expect(rows.length).toBeGreaterThan(0);
-  expect(rows.every(({ fits, agrees }) => fits && agrees)).toBe(true);
-}
+const ledgerAddsUp = () =>
+  expectInventoryOfSlices((text) => api.app.get(Database).unrestricted.$queryRawUnsafe(text));

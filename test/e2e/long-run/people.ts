@@ -1,0 +1,144 @@
+// What people do beside the busy site's long jobs, and what must remain of all that DRVS has acknowledged.
+import { createHash, hash } from 'node:crypto';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from '@jest/globals';
+import { eventually } from '../../support/stack.js';
+import { folder, rest, run, SLOW_MS } from '../interactive/site.js';
+import { outputOf, submit } from '../people/lab.js';
+import { isAcknowledged, lossesBetween } from './faults.js';
+
+const MAX_UNFINISHED_JOBS = 3;
+const MAX_UPLOAD_BYTES = 8 << 20;
+const REQUEUE_NOTE = /^slurmstepd: error: .* DUE TO JOB REQUEUE \*\*\* \((.+)\)\n/gm;
+
+export const totals = { jobs: 0, restarts: 0, logins: 0, uploads: 0, bytes: 0, unacknowledged: 0 };
+
+/**
+ * A job that prints `started` first has completed. Each further start has a note with its reason in the job's output,
+ * and a node was lost meanwhile.
+ * @returns the output of its last run
+ */
+export function expectExplainedRuns(job) {
+  const runs = job.output.split(/^(?=started$)/m).filter((text) => text.startsWith('started'));
+  const seen = {
+    ...job,
+    startsTooOften: runs.length > job.restarts + 1,
+    notes: job.output.match(REQUEUE_NOTE)?.length ?? 0,
+    isUnexplained: job.restarts > lossesBetween(Date.parse(job.submittedAt), Date.parse(job.endedAt)),
+  };
+  expect(seen).toEqual({
+    ...seen,
+    state: 'COMPLETED',
+    startsTooOften: false,
+    notes: job.restarts,
+    isUnexplained: false,
+  });
+  totals.jobs++;
+  totals.restarts += job.restarts;
+  return runs.at(-1).replaceAll(REQUEUE_NOTE, '');
+}
+
+/** Holds a number in memory for some seconds. */
+const scriptOf = (name, seconds) =>
+  `echo started; kept=${name}; for second in $(seq ${seconds}); do sleep 1; done; echo $kept $second`;
+
+export class Person {
+  #count = 0;
+  /** Acknowledged, with what each must print. */
+  #jobs = new Map();
+  #unfinished = new Set();
+  #digests = [];
+  #lines = [];
+
+  constructor(
+    readonly name,
+    readonly random,
+  ) {}
+
+  act() {
+    return this.random.pick([this.#submit, this.#logIn, this.#upload]).call(this);
+  }
+
+  /** Starts a job on borrowed memory. @returns its number */
+  async borrow(seconds) {
+    const name = this.#nextName();
+    const id = await submit(
+      this.name,
+      `${this.#optionsOf(name)} --qos=preemptible --mem=250`,
+      scriptOf(name, seconds),
+    );
+    this.#jobs.set(id, `started\n${name} ${seconds}\n`);
+    return id;
+  }
+
+  async #submit() {
+    const [name, seconds, bySsh] = [this.#nextName(), 1 + this.random.below(20), this.random.isLucky(0.5)];
+    const [options, script] = [`${this.#optionsOf(name)} --mem=20 --time=5`, scriptOf(name, seconds)];
+    await this.#attempt('sbatch', async () => {
+      for (const id of this.#unfinished)
+        if ((await rest('GET', `drvms/lab/jobs/${id}`)).endedAt) this.#unfinished.delete(id);
+      if (this.#unfinished.size >= MAX_UNFINISHED_JOBS) return;
+      const id = bySsh
+        ? Number(
+            await run(
+              `printf '#!/bin/bash\\n%s\\n' '${script}' | ssh lab@drvs sbatch --parsable ${options}`,
+              this.name,
+            ),
+          )
+        : await submit(this.name, options, script);
+      expect(this.#jobs.has(id)).toBe(false);
+      this.#jobs.set(id, `started\n${name} ${seconds}\n`);
+      this.#unfinished.add(id);
+    });
+  }
+
+  async #logIn() {
+    const line = this.#nextName();
+    if (!(await this.#attempt('ssh', () => run(`ssh lab@drvs 'echo ${line} >>run-lines'`, this.name))))
+      return;
+    this.#lines.push(line);
+    totals.logins++;
+  }
+
+  async #upload() {
+    const [name, outputLength] = [this.#nextName(), this.random.below(MAX_UPLOAD_BYTES)];
+    const command = this.random.pick([`scp -q ${name} lab@drvs:`, `ssh lab@drvs 'cat >${name}' <${name}`]);
+    const bytes = createHash('shake128', { outputLength }).update(name).digest();
+    writeFileSync(join(folder, name), bytes);
+    if (await this.#attempt(command, () => run(command, this.name))) {
+      this.#digests.push(`${hash('sha256', bytes)}  ${name}`);
+      totals.uploads++;
+      totals.bytes += bytes.length;
+    }
+    rmSync(join(folder, name));
+  }
+
+  /** Waits for the person's jobs, checks them and the files, and removes the files. */
+  async expectNothingLost() {
+    await eventually(
+      `the jobs of ${this.name} end`,
+      async () => (await rest('GET', `drvms/lab/jobs?phase=active&user=${this.name}`)).items.length === 0,
+      SLOW_MS,
+    );
+    for (const [id, expected] of this.#jobs) {
+      const job = { ...(await rest('GET', `drvms/lab/jobs/${id}`)), output: await outputOf(this.name, id) };
+      expect(expectExplainedRuns(job)).toBe(expected);
+    }
+    const listing = 'touch run-lines; cat run-lines; sha256sum run-*; rm -f run-* slurm-*.out';
+    const lines = (await run(`ssh lab@drvs '${listing}'`, this.name)).split('\n');
+    const wanted = [...this.#lines.splice(0), ...this.#digests.splice(0)];
+    expect(wanted.filter((line) => lines.filter((found) => found === line).length !== 1)).toEqual([]);
+    this.#jobs.clear();
+    this.#unfinished.clear();
+  }
+
+  async #attempt(what, request) {
+    const isDone = await isAcknowledged(`${this.name}: ${what}`, request);
+    if (!isDone) totals.unacknowledged++;
+    return isDone;
+  }
+
+  #nextName = () => `run-${this.name}-${++this.#count}`;
+  #optionsOf = (name) => `--open-mode=append --output=${name}.out`;
+}
