@@ -2,7 +2,7 @@
 // during transfers; and the gateway's memory. Needs root and openssh-server.
 
 import { fork, spawn } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { settleMemory } from './support/memory.mjs';
@@ -13,6 +13,11 @@ import { startStack } from './support/stack.mjs';
 
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
 const MIB = 1_024;
+const SSHD = '/usr/sbin/sshd';
+if (!existsSync(SSHD)) {
+  console.error(`The peer ${SSHD} is missing. Install openssh-server.`);
+  process.exit(2);
+}
 const report = new Report();
 const [ownPort, peerPort, barePort] = [await freePort(), await freePort(), await freePort()];
 process.env.DRVS_SSH_PORT = String(ownPort);
@@ -98,14 +103,7 @@ try {
     'PidFile=none',
     'Subsystem=sftp internal-sftp',
   ];
-  sshd = spawn('/usr/sbin/sshd', [
-    '-D',
-    '-f',
-    '/dev/null',
-    '-h',
-    file('key'),
-    ...settings.map((each) => `-o${each}`),
-  ]);
+  sshd = spawn(SSHD, ['-D', '-f', '/dev/null', '-h', file('key'), ...settings.map((each) => `-o${each}`)]);
   bare = fork(new URL('peers/ssh2-sftp.mjs', import.meta.url), [barePort, file('key')]);
   await seconds(
     `drvs drvm create lab --tenant bench --dvos linux --cpu 1 --memory 1Gi --disk 8Gi; head -c ${MIB}M /dev/urandom >large; sync large`,
