@@ -75,11 +75,12 @@ export class Person {
   async #submit() {
     const [name, seconds, bySsh] = [this.#nextName(), 1 + this.random.below(20), this.random.isLucky(0.5)];
     const [options, script] = [`${this.#optionsOf(name)} --mem=20 --time=5`, scriptOf(name, seconds)];
+    let id: number | undefined;
     await this.#attempt('sbatch', async () => {
-      for (const id of this.#unfinished)
-        if ((await rest('GET', `drvms/lab/jobs/${id}`)).endedAt) this.#unfinished.delete(id);
+      for (const other of this.#unfinished)
+        if ((await rest('GET', `drvms/lab/jobs/${other}`)).endedAt) this.#unfinished.delete(other);
       if (this.#unfinished.size >= MAX_UNFINISHED_JOBS) return;
-      const id = bySsh
+      id = bySsh
         ? Number(
             await run(
               `printf '#!/bin/bash\\n%s\\n' '${script}' | ssh lab@drvs sbatch --parsable ${options}`,
@@ -87,10 +88,12 @@ export class Person {
             ),
           )
         : await submit(this.name, options, script);
-      expect(this.#jobs.has(id)).toBe(false);
-      this.#jobs.set(id, `started\n${name} ${seconds}\n`);
-      this.#unfinished.add(id);
     });
+    if (id === undefined) return;
+    // Outside the attempt, which excuses any error during a fault.
+    expect(this.#jobs.has(id)).toBe(false);
+    this.#jobs.set(id, `started\n${name} ${seconds}\n`);
+    this.#unfinished.add(id);
   }
 
   async #logIn() {
