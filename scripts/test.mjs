@@ -222,7 +222,7 @@ async function buildReleases() {
     if (!interrupted) await run('test/compatibility/build-release.sh', [commit]);
 }
 
-const everyFile = await testFiles();
+const everyFile = paths.length > 0 && !options.lab ? [] : await testFiles();
 const labFiles = !options.lab
   ? []
   : [...everyFile.filter((file) => runsInLab(join(root, file))).sort(), SIMULATOR];

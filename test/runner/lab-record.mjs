@@ -17,7 +17,7 @@ const isManual = (path) => path.startsWith('docs/') || path.endsWith('.md');
 /** No other test reads these. */
 const isSelfContained = (path) =>
   [RECORD, 'test/runner/durations.json'].includes(path) ||
-  path.startsWith('test/bench/') ||
+  /^test\/bench\/(?!support\/)/.test(path) ||
   /\.test\.tsx?$/.test(path);
 
 export class LabRecord {

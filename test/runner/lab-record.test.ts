@@ -50,6 +50,7 @@ test.each([
   ['libs/other.test.ts', 'passed', 'passed'],
   ['docs/guide.md', 'passed', 'stale'],
   [PLAIN, 'stale', 'passed'],
+  ['test/bench/support/ports.mjs', 'stale', 'stale'],
   ['test/support/stack.ts', 'stale', 'stale'],
   ['libs/source.ts', 'stale', 'stale'],
 ])('a change of %s leaves a test %s, and one that reads the manual %s', (path, ...expected) => {
