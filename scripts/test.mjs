@@ -17,7 +17,7 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { isLabOnly, LAB_PARTS, partsOf, runsInLab } from '../test/runner/lab.mjs';
+import { isLabOnly, isResized, LAB_PARTS, partsOf, runsInLab } from '../test/runner/lab.mjs';
 import { LabRecord } from '../test/runner/lab-record.mjs';
 import { labStatus } from '../test/runner/lab-status.mjs';
 import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
@@ -186,7 +186,7 @@ async function simulate() {
   });
   const [result, seconds] = [code === 0 ? 'passed' : 'failed', (Date.now() - startedAt) / 1_000];
   if (interrupted) return;
-  if (isRecorded) record.add(SIMULATOR, { result, seconds, commit: commits[SIMULATOR] });
+  if (SIMULATOR in commits) record.add(SIMULATOR, { result, seconds, commit: commits[SIMULATOR] });
   if (code === 0) passed++;
   else {
     failed++;
@@ -239,14 +239,15 @@ if (options.status) {
 }
 /** A run of some of a file's tests says nothing about the file, and a copy of the sources has no commit. */
 const isRecorded = options.lab && !nameFilter && record.hasCommit('HEAD');
-const commits = Object.fromEntries(isRecorded ? labFiles.map((file) => [file, record.commitFor(file)]) : []);
+const recordedFiles = isRecorded ? labFiles.filter((file) => !isResized(join(root, file), process.env)) : [];
+const commits = Object.fromEntries(recordedFiles.map((file) => [file, record.commitFor(file)]));
 const SELECTIONS = {
   quick: () => [...everyFile.filter((file) => isQuick(file) && !isLabOnly(file)), SIMULATOR],
   all: () => [...everyFile.filter((file) => !isLabOnly(file)), SIMULATOR],
   lab: () =>
     Object.values(filesByPart)
       .flat()
-      .filter((file) => !isRecorded || record.statusOf(file, options.since).state !== 'passed'),
+      .filter((file) => !(file in commits) || record.statusOf(file, options.since).state !== 'passed'),
 };
 const selected = paths.length > 0 ? [] : SELECTIONS[mode]();
 const files = selected.filter((file) => file !== SIMULATOR);

@@ -2,6 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { folderOf } from './lab.mjs';
 
 /**
  * @typedef {{ result: 'passed' | 'failed' | 'skipped', commit: string, seconds: number, date: string }} Entry
@@ -65,7 +66,7 @@ export class LabRecord {
 
   /**
    * @param {string} file
-   * @param {string} [since] a result from this commit or a later one stays current until the test file itself changes
+   * @param {string} [since] a result from this commit or a later one stays current until the test file or its folder changes
    * @returns {Status}
    */
   statusOf(file, since) {
@@ -76,7 +77,8 @@ export class LabRecord {
     if (entry.commit.endsWith(MODIFIED)) return stale('it ran with uncommitted changes');
     const changes = this.#changesFor(file, entry.commit);
     if (changes === null) return stale(`this checkout lacks ${entry.commit}`);
-    if (changes.includes(file)) return stale('it has changed');
+    if (changes.some((path) => path === file || path.startsWith(folderOf(file))))
+      return stale('it has changed');
     if (since !== undefined)
       return this.#succeeds('merge-base', '--is-ancestor', since, entry.commit)
         ? { state: 'passed' }

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { isResized } from './lab.mjs';
 import { LabRecord } from './lab-record.mjs';
 import LabReporter from './lab-reporter.mjs';
 import { labStatus } from './lab-status.mjs';
@@ -60,13 +61,27 @@ test.each([
   expect(states()).toEqual(expected);
 });
 
-test('a pass since a commit outlasts later fixes, but not a change of its own file', () => {
-  const feature = commit('libs/feature.ts');
-  pass(PLAIN);
-  commit('libs/fix.ts');
-  expect(states(feature)).toEqual(['passed', 'stale']);
-  commit(PLAIN);
-  expect(states(feature)).toEqual(['stale', 'stale']);
+test.each([PLAIN, 'test/runner/plain/helper.ts'])(
+  'a pass since a commit outlasts later fixes, but not a change of %s',
+  (path) => {
+    const feature = commit('libs/feature.ts');
+    pass(PLAIN);
+    commit('libs/fix.ts');
+    expect(states(feature)).toEqual(['passed', 'stale']);
+    commit(path);
+    expect(states(feature)).toEqual(['stale', 'stale']);
+  },
+);
+
+test.each([
+  ['PLAIN_MINUTES', true],
+  ['PLAIN_COUNT', true],
+  ['PLAIN_SEED', false],
+  ['OTHER_COUNT', false],
+])('%s in the environment may shorten a test: %s', (name, expected) => {
+  write(PLAIN, 'process.env.PLAIN_MINUTES');
+  write('test/runner/plain/helper.ts', 'const { PLAIN_SEED, PLAIN_COUNT } = process.env;');
+  expect(isResized(join(root, PLAIN), { [name]: '1' })).toBe(expected);
 });
 
 test('a pass with uncommitted changes never counts', () => {
