@@ -15,8 +15,8 @@ import {
   setUpBusySite,
 } from './busy-site/site.js';
 import { rest, SLOW_MS, stack } from './interactive/site.js';
-import { addLender, FAULTS, ROUTINE } from './long-run/administrator.js';
-import { isAcknowledged } from './long-run/faults.js';
+import { addLender, FAULTS, ROUTINE, saves } from './long-run/administrator.js';
+import { backUp, backups, expectRestored } from './long-run/backups.js';
 import { allocations, expectSoundLedger } from './long-run/ledger.js';
 import { growthOf, measureLevels } from './long-run/levels.js';
 import { expectExplainedRuns, Person, totals } from './long-run/people.js';
@@ -34,10 +34,12 @@ const backupRandom = new SeededRandom(SEED, 1);
 const people = ['ana', 'beto', 'carla', 'dario', 'eva'].map(
   (name, at) => new Person(name, new SeededRandom(SEED, 2 + at)),
 );
-const done = { backup: 0 };
+const done = {};
 
 const say = (text) =>
   process.stderr.write(`${new Date().toISOString().slice(11, 19)} long run ${SEED}: ${text}\n`);
+
+const figures = (levels) => JSON.stringify({ ...done, backups: backups.length, saves, ...totals, ...levels });
 
 /** Repeats an action until the shift ends. A failure ends the shift. */
 async function repeat(shift, action, pauseMs) {
@@ -49,10 +51,6 @@ async function repeat(shift, action, pauseMs) {
   } finally {
     shift.abort();
   }
-}
-
-async function backUp() {
-  if (await isAcknowledged('a backup', () => drvs('backup create lab'))) done.backup++;
 }
 
 /**
@@ -72,7 +70,11 @@ async function workShift(actions: Iterator<string>) {
   }
   await Promise.all([
     repeat(shift, administer, () => random.between(...PAUSE_MS.administrator)),
-    repeat(shift, backUp, () => backupRandom.between(...PAUSE_MS.backup)),
+    repeat(
+      shift,
+      () => backUp(people),
+      () => backupRandom.between(...PAUSE_MS.backup),
+    ),
     ...people.map((person) =>
       repeat(
         shift,
@@ -114,20 +116,24 @@ describeAsRoot('A full, busy site', () => {
         await addLender();
         const first = await allocations();
         await expectSoundLedger(first);
-        await workShift([...Object.keys(FAULTS).toReversed(), ...Object.keys(ROUTINE)].values());
+        await workShift(Object.keys({ ...FAULTS, ...ROUTINE }).values());
         await untilHolds('the ledger adds up', () => expectSoundLedger(first));
         const warm = await measureLevels();
-        say(`after the warm-up: ${JSON.stringify({ ...done, ...totals, ...warm })}`);
+        say(`after the warm-up: ${figures(warm)}`);
 
+        const lastBackups = [];
         for (let shift = 1; shift <= SHIFTS; shift++) {
           await occupy();
           await workShift(drawFrom(shift < SHIFTS ? ACTIONS : ROUTINE, RUN_MS / SHIFTS));
+          lastBackups.push(backups.at(-1));
           await untilHolds('the ledger adds up', () => expectSoundLedger(first));
-          say(`after shift ${shift}: ${JSON.stringify({ ...done, ...totals, ...(await measureLevels()) })}`);
+          say(`after shift ${shift}: ${figures(await measureLevels())}`);
         }
         await untilHolds('the levels are back', async () =>
           expect(growthOf(warm, await measureLevels())).toEqual([]),
         );
+        expect(Object.values(saves)).not.toContain(0);
+        for (const backup of lastBackups) await expectRestored(backup);
       },
       RUN_MS + 3 * SLOW_MS,
     );

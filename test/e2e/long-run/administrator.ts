@@ -30,8 +30,13 @@ export async function addLender() {
   await drvs('job policy idle --lend-idle 100s');
 }
 
+/** How many saved jobs were seen, by cause. */
+export const saves = { byDrain: 0, byRecall: 0 };
+const isSaved = ({ reason }) => reason === 'JobSaved';
+
 async function drain(node, maintain) {
   await drvs(`node drain ${node} --then save`);
+  saves.byDrain += (await rest('GET', 'drvms/lab/jobs?phase=active')).items.filter(isSaved).length;
   await maintain();
   await expectSessions();
   await drvs(`node restore ${node}`);
@@ -50,11 +55,14 @@ export const ROUTINE = {
     const { number } = await rest('POST', 'drvms/idle/jobs', {
       script: '#!/bin/sh\n#SBATCH -N 2 --mem=250 --output=/dev/null\nsleep 2\n',
     });
+    let wasSaved = false;
     const owner = await until('the lender’s job ends', async () => {
+      wasSaved ||= isSaved(await rest('GET', `drvms/lab/jobs/${borrower}`));
       const job = await rest('GET', `drvms/idle/jobs/${number}`);
       return job.endedAt && job;
     });
     expect(owner).toEqual({ ...owner, state: 'COMPLETED', restarts: 0 });
+    if (wasSaved) saves.byRecall++;
   },
 };
 

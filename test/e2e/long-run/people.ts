@@ -128,12 +128,21 @@ export class Person {
       const job = { ...(await rest('GET', `drvms/lab/jobs/${id}`)), output: await outputOf(this.name, id) };
       expect(expectExplainedRuns(job)).toBe(expected);
     }
-    const listing = 'touch run-lines; cat run-lines; sha256sum run-*; rm -f run-* slurm-*.out';
-    const lines = (await run(`ssh lab@drvs '${listing}'`, this.name)).split('\n');
-    const wanted = [...this.#lines.splice(0), ...this.#digests.splice(0)];
-    expect(wanted.filter((line) => lines.filter((found) => found === line).length !== 1)).toEqual([]);
+    await this.expectFiles(this.acknowledgedFiles());
+    await run(`ssh lab@drvs 'rm -f run-* slurm-*.out'`, this.name);
+    [this.#lines, this.#digests] = [[], []];
     this.#jobs.clear();
     this.#unfinished.clear();
+  }
+
+  /** The lines and the digests of the uploads since the files were last removed. */
+  acknowledgedFiles = () => [...this.#lines, ...this.#digests];
+
+  /** @param wanted a result of `acknowledgedFiles` */
+  async expectFiles(wanted) {
+    const listing = 'touch run-lines; cat run-lines; sha256sum run-*';
+    const lines = (await run(`ssh lab@drvs '${listing}'`, this.name)).split('\n');
+    expect(wanted.filter((line) => lines.filter((found) => found === line).length !== 1)).toEqual([]);
   }
 
   async #attempt(what, request) {
