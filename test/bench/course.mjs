@@ -25,9 +25,11 @@ async function measure(checkout, people) {
       ['username', ...Array.from({ length: people }, (_, at) => `s${at}`)].join('\n'),
     );
     return {
-      ready: await timed(`course create big --template small --roster ${file('roster')} --no-invitations`),
-      'handed out': await timed(`course hand-out big ${file('roster')}`),
-      collected: await timed(`course collect big -o ${file('big.zip')}`),
+      'creating a course of 200': await timed(
+        `course create big --template small --roster ${file('roster')} --no-invitations`,
+      ),
+      'handing out a file to 200': await timed(`course hand-out big ${file('roster')}`),
+      'collecting from 200': await timed(`course collect big -o ${file('big.zip')}`),
     };
   } finally {
     await stack.stop();
@@ -40,7 +42,7 @@ const peers = await measure(await releaseCheckout('0.2.0'), 10);
 for (const name of Object.keys(ours))
   report.add({
     name,
-    unit: 'ms a DRVM',
+    unit: 'ms per DRVM',
     ours: [ours[name]],
     peer: '0.2.0',
     peers: [peers[name]],

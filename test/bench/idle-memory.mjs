@@ -94,10 +94,7 @@ try {
     pids.push((await channel.call('drvm.start', spec, { timeoutMs: 120_000 })).result.osPid);
   }
   await pause(SETTLE_MS);
-  const add = (what, ours, wanted) => {
-    const { verdict } = report.add({ name: `memory of ${what}`, unit: 'MiB', ours, wanted });
-    if (verdict === 'missed') process.exitCode = 1;
-  };
+  const add = (what, ours, wanted) => report.add({ name: `memory of ${what}`, unit: 'MiB', ours, wanted });
   add('an empty Node process', [residentMiB(peer.pid)]);
   add('an idle agent', [residentMiB(agent.pid)], { most: BOUND_MIB });
   add('an idle container', pids.map(residentMiB), { most: BOUND_MIB });

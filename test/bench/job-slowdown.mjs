@@ -58,7 +58,7 @@ function slowdownOf(seed, schedule) {
 
 const report = new Report();
 report.add({
-  name: 'mean bounded slowdown',
+  name: 'simulated mean bounded slowdown, pauses of moves included',
   unit: '',
   ours: SEEDS.map((seed) => slowdownOf(seed)),
   peer: 'EASY backfill',

@@ -31,7 +31,7 @@ try {
   ];
   const peer = 'Slurm';
   report.add({
-    name: '300 trivial jobs',
+    name: 'an array of 300 trivial jobs',
     unit: 'jobs/s',
     ours: [300_000 / own.pop()],
     peer,
@@ -39,7 +39,7 @@ try {
     wanted: { least: 3 },
   });
   report.add({
-    name: 'submission to start',
+    name: 'a job’s submission to its start',
     unit: 'ms',
     ours: own,
     peer,
@@ -51,7 +51,7 @@ try {
     name: 'submit and list 100,000 jobs',
     unit: 'ms',
     ours: await ours(queueOf(100_000)),
-    peer: '10,000',
+    peer: '10,000 jobs',
     peers,
     wanted: { most: 12 },
   });
@@ -61,7 +61,7 @@ try {
   ).process;
   const peakKiB = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1];
   report.add({
-    name: 'the supervisor’s peak memory',
+    name: 'the supervisor’s peak memory with 100,000 jobs',
     unit: 'MiB',
     ours: [peakKiB / 1_024],
     wanted: { most: 160 },

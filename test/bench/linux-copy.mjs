@@ -63,7 +63,14 @@ async function compareTree(home) {
     peers.push(await seconds(`rsync -rlpt -e "$0 ${CLI} run -i" env/ lab:/home/rsync${round}`));
   }
   await seconds(`diff -r --no-dereference ${home}/cp0 ${home}/rsync0`);
-  report.add({ name: 'a conda environment', unit: 's', ours, peer: 'rsync', peers, wanted: { most: 1.2 } });
+  report.add({
+    name: '`drvs cp -r` of a conda environment',
+    unit: 's',
+    ours,
+    peer: 'rsync',
+    peers,
+    wanted: { most: 1.2 },
+  });
 }
 
 async function createDrvm(name, accounts) {
@@ -77,10 +84,10 @@ try {
   await stack.rest('POST', '/tenants', { name: 'bench' });
   await seconds(`head -c ${MIB}M /dev/urandom >large; sync large`);
   const shared = join(await createDrvm('group', 'personal'), 'shared');
-  await compareFile('a file of 1 GiB, personal accounts', 'group:/home/shared/', shared);
+  await compareFile('`drvs cp` of 1 GiB with personal accounts', 'group:/home/shared/', shared);
   await seconds('drvs drvm delete group --yes');
   const home = await createDrvm('lab', 'shared');
-  await compareFile('a file of 1 GiB', 'lab:/home/', home);
+  await compareFile('`drvs cp` of 1 GiB', 'lab:/home/', home);
   if (!process.argv.includes('--files-only')) await compareTree(home);
 } finally {
   for (const child of children) child.kill();

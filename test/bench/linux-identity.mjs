@@ -143,7 +143,7 @@ try {
   const drvms = await Promise.all(stacks.map(createDrvm));
   // First, so that the checks of disk use do not walk the tree of files meanwhile.
   const guests = await Promise.all(drvms.map(startPauseGuest));
-  await compare('pause at 64 MiB', guests, MOVES, (guest) => guest.pause());
+  await compare('pause at 64 MiB with the identity library', guests, MOVES, (guest) => guest.pause());
   await Promise.all(guests.map((guest) => guest.kill()));
 
   const workers = await Promise.all(drvms.map(startWorker));

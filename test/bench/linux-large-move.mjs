@@ -34,7 +34,7 @@ try {
   for (; isMoving; await sleep(20)) peak = Math.max(peak, usedMiB());
   console.log(`the move took ${(await moving).toFixed(1)} s`);
   report.add({
-    name: 'extra memory of both nodes',
+    name: 'extra memory of both nodes during a large move',
     unit: 'of the task',
     ours: [(peak - before - MIB) / MIB],
     wanted: { most: 0.25 },

@@ -152,7 +152,7 @@ try {
     await stack.drvs('kill', 'lab', String(pid), 'SIGKILL');
     reported.push(median(pauses));
     report.add({
-      name: `pause at ${mib} MiB`,
+      name: `pause of a moving task of ${mib} MiB`,
       unit: 'ms',
       ours,
       peer: 'runc and a TLS copy',

@@ -71,7 +71,7 @@ for (let round = 0; round < ROUNDS; round++) {
 }
 await drvs(`kill lab ${pid}`);
 report.add({
-  name: `pause at ${MIB} MiB`,
+  name: `pause after a pre-copy of ${MIB} MiB, emulated`,
   unit: 'ms',
   ours,
   peer: 'runc and a TLS copy',

@@ -43,7 +43,7 @@ const timed = (command) => `begun=$(date +%s%N); ${command}; echo $(($(date +%s%
 const WORKLOADS = {
   'NumPy, sorting and FFT': `python3 -c 'import numpy as np
 for _ in range(${SIZE}): np.fft.fft(np.sort(np.random.default_rng(1).random(2 ** 20)))'`,
-  'C build': `for n in $(seq ${Math.ceil(SIZE / 5)}); do cc -O2 -o "$TMPDIR/program" native/*.c; done`,
+  'a C build in a task': `for n in $(seq ${Math.ceil(SIZE / 5)}); do cc -O2 -o "$TMPDIR/program" native/*.c; done`,
 };
 
 const report = new Report();

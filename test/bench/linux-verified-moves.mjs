@@ -75,9 +75,13 @@ try {
   const guests = await Promise.all(stacks.map(startGuest));
   // The first move prepares CRIU.
   await Promise.all(guests.map((guest) => guest.move()));
-  report.add({ name: 'pause at 64 MiB', ...(await inTurns(guests, MOVES, 'move')), wanted: { most: 1.1 } });
   report.add({
-    name: 'suspension at 64 MiB',
+    name: 'pause of a verified move of 64 MiB',
+    ...(await inTurns(guests, MOVES, 'move')),
+    wanted: { most: 1.1 },
+  });
+  report.add({
+    name: 'verified suspension of 64 MiB',
     ...(await inTurns(guests, SUSPENSIONS, 'suspend')),
     wanted: { most: 2.5 },
   });

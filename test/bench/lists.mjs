@@ -80,7 +80,14 @@ try {
       ours.push(times[0]);
       peers.push(times[1]);
     }
-    report.add({ name, unit: 'ms', ours, peer: 'a tenth of the rows', peers, wanted: { most: 2 } });
+    report.add({
+      name: `first page of ${name}`,
+      unit: 'ms',
+      ours,
+      peer: 'a tenth of the rows',
+      peers,
+      wanted: { most: 2 },
+    });
   }
 } finally {
   for (const stop of stops) await stop();

@@ -107,7 +107,7 @@ try {
     peers.push(await bare());
   }
   report.add({
-    name: 'click to notebook',
+    name: 'from the click to an idle kernel',
     unit: 's',
     ours,
     peer: 'bare JupyterLab',

@@ -147,9 +147,9 @@ const report = new Report();
 const months = SEEDS.map(arrivalsOf);
 const peers = months.map((arrivals) => simulate(arrivals, 'pooled'));
 for (const [mode, name, wanted] of [
-  ['saves', 'work done with preemptible jobs', { least: 0.9 }],
-  ['kills', 'if a recall killed them'],
-  ['fixed', 'with fixed partitions'],
+  ['saves', 'work done in a simulated month with preemptible jobs', { least: 0.9 }],
+  ['kills', 'the same if a recall killed them'],
+  ['fixed', 'the same with fixed partitions'],
 ]) {
   const ours = months.map((arrivals) => simulate(arrivals, mode));
   report.add({ name, unit: 'CPU hours', ours, peer: 'one pooled queue', peers, wanted });

@@ -142,11 +142,11 @@ function reportMemory(after) {
 
 async function compareAll() {
   await compareProgram(
-    { name: 'a CPU-bound program', wanted: { most: 1.05 } },
+    { name: 'a CPU-bound program in a guest', wanted: { most: 1.05 } },
     timed('', '$x += $_ % 7 for 1 .. 5e6'),
   );
   await compare(
-    { name: 'boot to the first command', wanted: { most: 1.2 } },
+    { name: 'a guest’s boot to its first command', wanted: { most: 1.2 } },
     () =>
       drvs('drvm stop lab').then(() =>
         seconds(() => drvs('drvm start lab').then(() => stack.drvs(...words('run lab true')))),

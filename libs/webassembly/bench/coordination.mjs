@@ -64,14 +64,39 @@ const multicasting = { ours: onlyFirst(send) + checked(receive(0)), peer: onlyFi
 
 /** Node 0 is the primary. `each`: the operations in one turn of all processes. */
 const ROWS = [
-  { name: 'lock.primary', replicas: 1, nodes: [0], turns: 30_000, ...locking },
-  { name: 'lock.remote', replicas: 1, nodes: [2], turns: 1_000, ...locking },
-  { name: 'lock.contended', replicas: 1, nodes: [2, 1, 0], turns: 500, each: 3, ...locking },
-  { name: 'election.remote', replicas: 1, nodes: [2], turns: 700, ...electing },
-  { name: 'multicast.primary', replicas: 1, nodes: [0, 0, 0], turns: 15_000, ...multicasting },
-  { name: 'multicast.spread', replicas: 1, nodes: [2, 1, 0], turns: 1_000, ...multicasting },
-  { name: 'lock.replicated', replicas: 2, nodes: [2], turns: 500, ...locking },
-  { name: 'multicast.replicated', replicas: 2, nodes: [2, 1, 0], turns: 500, ...multicasting },
+  { name: 'lock and unlock on the primary', replicas: 1, nodes: [0], turns: 30_000, ...locking },
+  { name: 'lock and unlock on another node', replicas: 1, nodes: [2], turns: 1_000, ...locking },
+  {
+    name: 'lock and unlock on three nodes at once',
+    replicas: 1,
+    nodes: [2, 1, 0],
+    turns: 500,
+    each: 3,
+    ...locking,
+  },
+  { name: 'an election on another node', replicas: 1, nodes: [2], turns: 700, ...electing },
+  {
+    name: 'multicast to members on the primary',
+    replicas: 1,
+    nodes: [0, 0, 0],
+    turns: 15_000,
+    ...multicasting,
+  },
+  {
+    name: 'multicast to members on three nodes',
+    replicas: 1,
+    nodes: [2, 1, 0],
+    turns: 1_000,
+    ...multicasting,
+  },
+  { name: 'lock and unlock on another node, two replicas', replicas: 2, nodes: [2], turns: 500, ...locking },
+  {
+    name: 'multicast to three nodes, two replicas',
+    replicas: 2,
+    nodes: [2, 1, 0],
+    turns: 500,
+    ...multicasting,
+  },
 ];
 
 async function microseconds(drvm, path, { nodes, turns, each = 1 }) {
@@ -107,7 +132,7 @@ for (const [replicas, rows] of Map.groupBy(ROWS, (row) => row.replicas)) {
       await pause(20);
     for (const row of rows) {
       const figures = await measure(drvm, row);
-      report.add({ name: `coordination.${row.name}`, unit: 'µs', peer: 'empty calls', ...figures });
+      report.add({ name: row.name, unit: 'µs', peer: 'empty calls', ...figures });
     }
   } finally {
     await drvm.stop();

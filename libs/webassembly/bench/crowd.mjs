@@ -79,8 +79,18 @@ async function unevenness() {
 }
 
 const report = new Report();
-report.add({ name: 'crowd.sleepers', unit: 'MiB', ours: [await memoryOfSleepers()], wanted: { most: 1024 } });
-report.add({ name: 'crowd.shares', unit: 'max/min', ours: [await unevenness()], wanted: { most: 1.2 } });
+report.add({
+  name: 'memory of 10,000 sleeping processes',
+  unit: 'MiB',
+  ours: [await memoryOfSleepers()],
+  wanted: { most: 1024 },
+});
+report.add({
+  name: 'most to least work of 1,000 busy processes on a vCPU',
+  unit: 'times',
+  ours: [await unevenness()],
+  wanted: { most: 1.2 },
+});
 
 const drvm = await startDrvm({ nodes: 3 });
 try {
@@ -117,8 +127,18 @@ try {
     listing.push(listed);
     shell.push(prompted);
   }
-  report.add({ name: 'crowd.ps', unit: 'ms', ours: listing, wanted: { most: 50 } });
-  report.add({ name: 'crowd.shell', unit: 'ms', ours: shell, wanted: { most: 50 } });
+  report.add({
+    name: '`ps`, with 1,000 processes on three nodes',
+    unit: 'ms',
+    ours: listing,
+    wanted: { most: 50 },
+  });
+  report.add({
+    name: 'a shell’s start among 1,000 processes',
+    unit: 'ms',
+    ours: shell,
+    wanted: { most: 50 },
+  });
 } finally {
   await drvm.stop();
 }

@@ -101,19 +101,25 @@ async function speed() {
     }
     const resident = await Promise.all([0, 1].map((at) => drvm.call('container.status', {}, { at })));
     report.add({
-      name: 'extents.resident',
+      name: 'a container’s memory after these transfers',
       unit: 'MiB',
       ours: resident.map(({ residentBytes }) => residentBytes / MIB),
     });
     const row = { unit: 'MiB/s', wanted: { least: 0.5 } };
     report.add({
       ...row,
-      name: 'extents.write',
+      name: 'writing and syncing 256 MiB to another slice',
       ours: rates.write,
       peer: 'TLS copy, synced',
       peers: rates.synced,
     });
-    report.add({ ...row, name: 'extents.read', ours: rates.read, peer: 'TLS copy', peers: rates.copy });
+    report.add({
+      ...row,
+      name: 'reading 256 MiB from another slice',
+      ours: rates.read,
+      peer: 'TLS copy',
+      peers: rates.copy,
+    });
   } finally {
     listener.kill();
     sender.kill();
@@ -137,7 +143,7 @@ async function drain() {
     await stack.drvs(...`drvm create lab --tenant bench ${size}`.split(' '));
     writeFileSync(join(stack.folder, 'write.wasm'), program('write', DRAIN_MIB));
     const written = await secondsOf(() => stack.drvs('run', 'lab', '--node', 'node1', './write.wasm'));
-    report.add({ name: 'extents.drain.write', unit: 's', ours: [written] });
+    report.add({ name: 'writing 2.5 GiB to three slices of 0.4 vCPU', unit: 's', ours: [written] });
     const drains = [];
     for (const node of ['node2', 'node1', 'node3']) {
       drains.push(await secondsOf(() => stack.drvs('node', 'drain', node)));
@@ -153,7 +159,11 @@ async function drain() {
       expected.update(block);
     }
     if ((await download()) !== expected.digest('hex')) throw new Error('the file has another checksum');
-    report.add({ name: 'extents.drain', unit: 's', ours: drains });
+    report.add({
+      name: 'drain of a node, with 2.5 GiB on three slices of 0.4 vCPU',
+      unit: 's',
+      ours: drains,
+    });
   } finally {
     await stack.stop();
   }

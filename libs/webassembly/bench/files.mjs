@@ -103,14 +103,14 @@ async function compare(name, unit, count, run, peer, wanted = null) {
     ours.push(own);
     peers.push(others);
   }
-  report.add({ name, unit, ours, peer: 'host', peers, wanted });
+  report.add({ name, unit, ours, peer: 'the host', peers, wanted });
 }
 
 try {
   for (const [name, body] of Object.entries(PROGRAMS)) await alone.write(`/${name}`, body);
   await alone.run('/fill');
   await compare(
-    'files.read',
+    'cached reads of 64 KiB on the primary',
     'GiB/s',
     (READS * PART_BYTES) / GIB,
     () => alone.run('/read'),
@@ -119,8 +119,8 @@ try {
     },
   );
   await compare(
-    'files.create+unlink',
-    '1/s',
+    'creating and removing a file',
+    'per s',
     FILES,
     () => alone.run('/files'),
     () => {
@@ -137,7 +137,7 @@ try {
   const hostSyncs = () => {
     for (let i = 0; i < SYNCS; i++) hostSync(i);
   };
-  await compare('files.fsync', '1/s', SYNCS, () => alone.run('/sync'), hostSyncs);
+  await compare('4 KiB write and `fsync`', 'per s', SYNCS, () => alone.run('/sync'), hostSyncs);
   const drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 10_000 });
   try {
     for (const [name, body] of Object.entries(PROGRAMS))
@@ -152,7 +152,9 @@ try {
     await run('/fill');
     while ((await drvm.call('container.status', {})).followers.indexes.length === 0)
       await new Promise((resolve) => setTimeout(resolve, 50));
-    await compare('files.fsync.replicas', '1/s', SYNCS, () => run('/sync'), hostSyncs, { least: 0.5 });
+    await compare('4 KiB write and `fsync`, two replicas', 'per s', SYNCS, () => run('/sync'), hostSyncs, {
+      least: 0.5,
+    });
     // What Node leaves of the host's rate: each page is sent to another process, which only confirms it.
     const bare = await startBareCopy(drvm.identities[0]);
     const copiedSyncs = async () => {
@@ -164,11 +166,22 @@ try {
       }
       return (performance.now() - began) / 1000;
     };
-    await compare('files.fsync.bare-copy', '1/s', SYNCS, copiedSyncs, hostSyncs).finally(bare.stop);
+    await compare(
+      '4 KiB write and `fsync`, with a bare TLS copy',
+      'per s',
+      SYNCS,
+      copiedSyncs,
+      hostSyncs,
+    ).finally(bare.stop);
     const scans = [];
     for (let round = 0; round <= ROUNDS; round++)
       scans.push((READS * PART_BYTES) / GIB / (await run('/scan', 'node3')));
-    report.add({ name: 'files.read.away', unit: 'GiB/s', ours: scans.slice(1), wanted: { least: 1 } });
+    report.add({
+      name: 'cached reads of 64 KiB on another node',
+      unit: 'GiB/s',
+      ours: scans.slice(1),
+      wanted: { least: 1 },
+    });
   } finally {
     await drvm.stop();
   }

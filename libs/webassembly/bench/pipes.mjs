@@ -66,8 +66,13 @@ try {
     streams.peers.push(GIB_OF_BLOCKS / host);
     rates.push(rate);
   }
-  report.add({ name: 'pipes.stream', unit: 'GiB/s', peer: 'host', ...streams });
-  report.add({ name: 'pipes.turns', unit: '1/s', ours: rates, wanted: { least: 300_000 } });
+  report.add({ name: 'pipe on one node', unit: 'GiB/s', peer: 'the host', ...streams });
+  report.add({
+    name: 'round trip of a byte through two pipes',
+    unit: 'per s',
+    ours: rates,
+    wanted: { least: 300_000 },
+  });
 } finally {
   await drvm.close();
 }

@@ -40,6 +40,12 @@ const PROGRAMS = {
   'pm-calls': repeating(2_000, '(drop (call $getuid))'),
   crowd: repeating(IDLE_PROCESSES, '(if (i32.eqz (call $fork)) (then (drop (call $pause)) (return)))'),
 };
+const TITLES = {
+  computing: 'a replicated process that computes and writes to 16 MiB',
+  writes: '3,000 writes of a replicated process',
+  'clock-and-write': '3,000 such writes, each after reading the clock',
+};
+const PLACES = { primary: 'on the primary', other: 'on another node' };
 
 const report = new Report();
 const drvm = await startDrvm({ nodes: NODES.length, replicas: 2, lostAfterMs: 6_000 });
@@ -76,7 +82,7 @@ async function compare(name, role, most) {
     peers.push(await secondsOf(name, at, false));
   }
   report.add({
-    name: `replication.${name}.${role}`,
+    name: `${TITLES[name]}, ${PLACES[role]}`,
     unit: 's',
     ours,
     peer: 'plain',
@@ -109,14 +115,18 @@ async function pauseOf(own, lost, signal, replicate) {
 }
 
 async function pauses() {
-  for (const [loss, signal] of Object.entries({ crash: 'SIGKILL', silence: 'SIGSTOP' })) {
+  for (const [loss, signal] of Object.entries({ crashes: 'SIGKILL', hangs: 'SIGSTOP' })) {
     const seconds = { plain: [], primary: [], other: [] };
     for (let round = 0; round < Math.min(3, ROUNDS); round++) {
       seconds.plain.push(await pauseOf('other', 'primary', signal, false));
       for (const role of ['primary', 'other']) seconds[role].push(await pauseOf(role, role, signal, true));
     }
     for (const role of ['primary', 'other']) {
-      const row = { name: `replication.pause.${role}.${loss}`, unit: 's', ours: seconds[role] };
+      const row = {
+        name: `a replicated process’s pause ${PLACES[role]}, when that ${loss}`,
+        unit: 's',
+        ours: seconds[role],
+      };
       report.add({ ...row, peer: 'failover', peers: seconds.plain, wanted: { most: 2 } });
     }
   }
@@ -132,7 +142,11 @@ async function idle() {
   };
   const peers = await measure();
   await secondsOf('crowd', primary, false);
-  const row = { name: `replication.beside-${IDLE_PROCESSES}-idle`, unit: 's', ours: await measure() };
+  const row = {
+    name: `2,000 calls beside ${IDLE_PROCESSES} idle processes`,
+    unit: 's',
+    ours: await measure(),
+  };
   report.add({ ...row, peer: 'none idle', peers, wanted: { most: 1.2 } });
 }
 

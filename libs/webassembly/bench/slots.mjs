@@ -57,9 +57,12 @@ try {
   }
   const rounds = [];
   for (let round = 0; round < ROUNDS; round++) rounds.push([await run('/slots'), await run('/pm')]);
-  for (const [name, unit] of Object.entries({ fork: 'µs', cycle: '1/s' })) {
-    const [ours, peers] = [0, 1].map((side) => rounds.map((round) => round[side][name]));
-    report.add({ name: `slots.${name}`, unit, ours, peer: 'by PM', peers });
+  for (const [key, name, unit] of [
+    ['fork', '`fork` of 1 MiB, on another node', 'µs'],
+    ['cycle', '`fork`, exit and `wait` of 1 MiB, on another node', 'per s'],
+  ]) {
+    const [ours, peers] = [0, 1].map((side) => rounds.map((round) => round[side][key]));
+    report.add({ name, unit, ours, peer: 'through the primary', peers });
   }
 } finally {
   await drvm.stop();

@@ -61,11 +61,11 @@ try {
     suspends.push(totalMs);
     resumes.push(resumed().data.totalMs);
   }
-  report.add({ name: 'suspend.save', unit: 'ms', ours: suspends });
-  report.add({ name: 'suspend.resume', unit: 'ms', ours: resumes });
+  report.add({ name: 'suspension of 768 MiB', unit: 'ms', ours: suspends });
+  report.add({ name: 'resumption of 768 MiB', unit: 'ms', ours: resumes });
   const ours = suspends.map((ms, round) => ms + resumes[round]);
   report.add({
-    name: 'suspend.both',
+    name: 'suspension and resumption of 768 MiB',
     unit: 'ms',
     ours,
     peer: 'write, fsync, read',

@@ -36,11 +36,11 @@ async function secondsWithout(role, signal) {
 }
 
 try {
-  for (const role of ['home', 'follower']) {
-    for (const [loss, signal] of Object.entries({ crash: 'SIGKILL', silence: 'SIGSTOP' })) {
+  for (const [role, who] of Object.entries({ home: 'the primary', follower: 'a replica' })) {
+    for (const [loss, signal] of Object.entries({ crashes: 'SIGKILL', hangs: 'SIGSTOP' })) {
       const ours = [];
       for (let round = 0; round < ROUNDS; round++) ours.push(await secondsWithout(role, signal));
-      report.add({ name: `takeover.${role}.${loss}`, unit: 's', ours, wanted: { most: 2 } });
+      report.add({ name: `${who} ${loss}`, unit: 's', ours, wanted: { most: 2 } });
     }
   }
 } finally {
