@@ -98,7 +98,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   views(
     'a multicast of one view is taken in another',
-    10,
+    6,
     class extends ProcessGroup {
       protected override isOfView(): boolean {
         return true;
@@ -107,7 +107,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   views(
     'a view is installed though a newer proposal was answered',
-    28,
+    4,
     class extends ProcessGroup {
       protected override isPromised(): boolean {
         return true;

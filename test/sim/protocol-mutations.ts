@@ -69,7 +69,7 @@ const CUT_OFF: Circumstances = { faults: ['partition'], faultEveryMs: 700, event
 export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   raft(
     'a replica votes twice in a term',
-    12,
+    14,
     class extends Raft {
       protected override hasVoteLeft(_votedFor: ReplicaId, _candidate: ReplicaId): boolean {
         return true;
@@ -79,7 +79,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica without room answers each append, and is sent the next at once',
-    57,
+    40,
     class extends Raft {
       protected override isAnswered(_round: number, _answeredRound: number): boolean {
         return false;
@@ -107,7 +107,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower does not look at the entry before',
-    9,
+    6,
     class extends Raft {
       protected override matchesPrevious(index: number, _term: number): boolean {
         return this.termAt(index) !== undefined;
@@ -144,7 +144,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a vote is given before it is durable',
-    29,
+    12,
     class extends Raft {
       protected override waitsForStorage(message: RaftMessage): boolean {
         return message.kind !== 'voteReply';
@@ -174,7 +174,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a new leader reads before it knows what is committed',
-    6,
+    2,
     class extends Raft {
       protected override mayServeReads(): boolean {
         return true;
@@ -187,7 +187,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a lease lasts longer than the followers are loyal',
-    3,
+    13,
     class extends Raft {
       protected override leaseMs(): number {
         return 3_000;
@@ -197,7 +197,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a leader begins a change of members before the last one is committed',
-    1,
+    4,
     class extends Raft {
       protected override mayChangeConfiguration(): boolean {
         return true;
@@ -245,7 +245,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'records on disk are believed whatever their checksum',
-    seed: 40,
+    seed: 49,
     parts: {
       createReader: () =>
         new (class extends RecordReader {
@@ -312,7 +312,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   machine(
     'anyone may release a lock',
-    6,
+    2,
     class extends SyncMachine {
       protected override isHold(): boolean {
         return true;
@@ -330,7 +330,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   {
     name: 'leases are measured by the clock of whoever leads',
-    seed: 3,
+    seed: 1,
     parts: {
       createService: (options) =>
         new (class extends SyncService {

@@ -167,6 +167,8 @@ export interface RaftOptions {
   readonly trailingEntries?: number;
   /** Of one append message. */
   readonly appendBytes?: number;
+  /** In place of COLD_START_TERMS. */
+  readonly coldStartTerms?: number | undefined;
 }
 
 /** What a leader knows of another replica. */
@@ -206,6 +208,7 @@ export class Raft {
   readonly id: ReplicaId;
   readonly #timing: RaftTiming;
   readonly #random: () => number;
+  readonly #coldStartTerms: number;
   readonly #trailingEntries: number;
   readonly #appendBytes: number;
   #nowMs: number;
@@ -271,6 +274,7 @@ export class Raft {
     this.id = options.id;
     this.#timing = options.timing;
     this.#random = options.random;
+    this.#coldStartTerms = options.coldStartTerms ?? COLD_START_TERMS;
     this.#trailingEntries = options.trailingEntries ?? TRAILING_ENTRIES;
     this.#appendBytes = options.appendBytes ?? APPEND_BYTES;
     this.#nowMs = options.nowMs;
@@ -514,7 +518,7 @@ export class Raft {
       this.#setRole(RaftRole.PreCandidate);
       this.#votes.set(this.id, true);
     } else {
-      this.#term += this.#hasKnownLeader ? 1 : 1 + Math.floor(this.#random() * COLD_START_TERMS);
+      this.#term += this.#hasKnownLeader ? 1 : 1 + Math.floor(this.#random() * this.#coldStartTerms);
       this.#votedFor = this.id;
       this.#isHardStateDirty = true;
       this.#verified = this.#commit;

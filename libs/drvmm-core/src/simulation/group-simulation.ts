@@ -63,6 +63,8 @@ export class GroupSimulation {
   readonly audit: ConsensusAudit;
   readonly workload: SyncWorkload;
   readonly timing: RaftTiming;
+  /** 0 where candidates are to meet, since those that skip terms seldom compete for one. */
+  readonly coldStartTerms: number | undefined;
   /** Called once, right after the next election. */
   onElection: (() => void) | null = null;
 
@@ -75,6 +77,7 @@ export class GroupSimulation {
     this.audit = new ConsensusAudit(world, group);
     const electionTimeoutMaxMs = world.random.pick(MAX_ELECTION_TIMEOUTS_MS);
     this.timing = { ...SIMULATED_RAFT_TIMING, electionTimeoutMaxMs };
+    this.coldStartTerms = electionTimeoutMaxMs === MAX_ELECTION_TIMEOUTS_MS[0] ? 0 : undefined;
     const founders = nodes.slice(0, world.random.pick([3, 3, nodes.length])).map(replicaOn);
     this.#hosts = nodes.map((node) => new ReplicaHost(this, node, founders));
     this.workload = new SyncWorkload(
@@ -212,7 +215,7 @@ export class ReplicaHost {
       trailingEntries: TRAILING_ENTRIES,
       appendBytes: APPEND_BYTES,
       createRaft: (options) => {
-        raft = parts.createRaft(options);
+        raft = parts.createRaft({ ...options, coldStartTerms: this.simulation.coldStartTerms });
         return raft;
       },
       createLog: (ofGroup, from) => parts.createLog(ofGroup, from),
