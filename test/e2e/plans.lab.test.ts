@@ -41,9 +41,7 @@ describe('plans over a running cluster', () => {
       pids.push((await stack.rest<{ pid: number }>('POST', 'drvms/reactor/processes', request)).body.pid);
     const dry = await stack.drvs('plan', 'balance');
     expect(dry).toMatchObject({ code: 0 });
-    expect(dry.stdout).toMatch(
-      /move .*reactor\/\d+ .*burn.* node2 -> {2}node[13] .* the run queue shrinks by/,
-    );
+    expect(dry.stdout).toMatch(/move .*reactor\/\d+ .*burn.* node2 -> node[13] .* the run queue shrinks by/);
     expect(dry.stdout).toMatch(/Nothing has been done/);
     expect([...(await places()).values()]).toEqual(['node2', 'node2']);
 
