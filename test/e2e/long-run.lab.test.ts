@@ -129,11 +129,16 @@ describeAsRoot('A full, busy site', () => {
           await untilHolds('the ledger adds up', () => expectSoundLedger(first));
           say(`after shift ${shift}: ${figures(await measureLevels())}`);
         }
-        await untilHolds('the levels are back', async () =>
-          expect(growthOf(warm, await measureLevels())).toEqual([]),
-        );
-        expect(Object.values(saves)).not.toContain(0);
+        // A restore changes the levels, so they come first. One failure must not hide the other after an hour.
+        const [levels] = await Promise.allSettled([
+          untilHolds('the levels are back', async () =>
+            expect(growthOf(warm, await measureLevels())).toEqual([]),
+          ),
+        ]);
+        if (levels.reason) say(levels.reason.message);
         for (const backup of lastBackups) await expectRestored(backup);
+        expect(Object.values(saves)).not.toContain(0);
+        expect(levels).toEqual({ status: 'fulfilled', value: true });
       },
       RUN_MS + 3 * SLOW_MS,
     );

@@ -5,9 +5,12 @@ import { supervisorPidOf } from '../../support/linux-stack.js';
 import { NODES } from '../busy-site/site.js';
 import { rest, stack } from '../interactive/site.js';
 import { DRVMS } from './administrator.js';
+import { liveMiBOf } from './live-memory.js';
 
 /** A heap keeps its size for a while after its garbage is gone. */
 const MEMORY_SLACK = { factor: 1.25, MiB: 24 };
+/** Compiled code and bounded caches grow a little. */
+const LIVE_SLACK_MIB = 16;
 /** Pools of connections vary by a few, and so do the helpers that a supervisor starts on demand. */
 const COUNT_SLACK = { descriptors: 8, processes: 4 };
 /** The output of the last 1,000 tasks, the scripts of the queue's history, and one link for each change of the primary. */
@@ -37,6 +40,8 @@ export async function measureLevels() {
       NODES.map((node) => ({ name: `a supervisor of ${name}`, pid: supervisorPidOf(stack, node, id) })),
     ),
   ];
+  // The API's resident memory varies by half with its garbage, which would hide a leak or look like one.
+  levels['live memory of api'] = await liveMiBOf(servers.find(({ name }) => name === 'api').pid);
   // The primary holds more than the other supervisor, and changes its node.
   const keepLargest = (name, amount) => (levels[name] = Math.max(levels[name] ?? 0, amount));
   for (const { name, pid } of servers) {
@@ -72,6 +77,7 @@ export async function measureLevels() {
 
 function limitOf(name, level = 0) {
   if (name.startsWith('memory')) return level * MEMORY_SLACK.factor + MEMORY_SLACK.MiB;
+  if (name.startsWith('live memory')) return level + LIVE_SLACK_MIB;
   return level + (COUNT_SLACK[name.split(' ')[0]] ?? 0);
 }
 
