@@ -39,7 +39,7 @@ const states = (since?) => [PLAIN, GUIDE].map((file) => new LabRecord(root).stat
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'drvs-lab-'));
   git('init', '-q');
-  write(GUIDE, "read('docs/guide.md')");
+  write(GUIDE, "read('docs/tutorial.md')");
   commit(PLAIN, 'first');
   pass(PLAIN);
   pass(GUIDE);
@@ -49,7 +49,7 @@ afterEach(() => rmSync(root, { recursive: true }));
 test.each([
   ['test/bench/ssh.mjs', 'passed', 'passed'],
   ['libs/other.test.ts', 'passed', 'passed'],
-  ['docs/guide.md', 'passed', 'stale'],
+  ['docs/tutorial.md', 'passed', 'stale'],
   [PLAIN, 'stale', 'passed'],
   ['test/bench/support/ports.mjs', 'stale', 'stale'],
   ['test/support/stack.ts', 'stale', 'stale'],
