@@ -181,11 +181,16 @@ describe('a cold start with replicas', () => {
       rollBack();
       wipe(now.other);
       await start();
+      // The two damaged voters may elect a leader first. Whoever has applied an entry that the next leader replaces
+      // stops by design, and its agent starts it again.
+      await until('all are ready', async () => {
+        await start(all.filter((index) => !drvm.isAlive(index)));
+        return (await Promise.all(all.map(status))).every(({ isReady }) => isReady);
+      });
       await roles();
       expect(await read('/after the image')).toBe(text);
 
-      // Two of the three voters have lost entries. The next failover needs their logs to agree.
-      await ready();
+      // The next failover needs the three logs to agree.
       const later = await write('/after the takeover');
       const last = await roles();
       await drvm.kill(last.primary);
