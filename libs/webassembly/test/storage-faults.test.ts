@@ -59,8 +59,8 @@ async function stop() {
 /** By default as under a database that knows no version. */
 const start = (indexes = all, storage: ContainerSpec['storage'] = { version: UNVERSIONED }) =>
   Promise.all(indexes.map((index) => drvm.startContainer(index, storage)));
-const ready = () =>
-  until('all are ready', async () => (await Promise.all(all.map(status))).every(({ isReady }) => isReady));
+const areReady = async () => (await Promise.all(all.map(status))).every(({ isReady }) => isReady);
+const ready = () => until('all are ready', areReady);
 const lost = (at = 0) => until('the storage is lost', async () => (await status(at)).storage?.isLost);
 
 async function sh(script: string) {
@@ -185,7 +185,7 @@ describe('a cold start with replicas', () => {
       // stops by design, and its agent starts it again.
       await until('all are ready', async () => {
         await start(all.filter((index) => !drvm.isAlive(index)));
-        return (await Promise.all(all.map(status))).every(({ isReady }) => isReady);
+        return areReady();
       });
       await roles();
       expect(await read('/after the image')).toBe(text);
