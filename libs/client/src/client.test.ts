@@ -192,6 +192,16 @@ describe('an operation', () => {
     expect(seen).toEqual(['running', 'running', 'succeeded']);
   });
 
+  test('is waited for over a restart of the database, which fails an ordinary request at once', async () => {
+    const { drvs, asked } = await clientOf((_, response, times) => {
+      if (times <= 3) problem(response, 504, 'Timeout', { retryAfterSeconds: 2 });
+      else json(response, view('succeeded'));
+    });
+    await expect(drvs.rest.GET('/api/v1/nodes')).rejects.toMatchObject({ code: 'Timeout' });
+    expect(asked).toHaveLength(1);
+    expect((await drvs.waitForOperation('o1')).state).toBe('succeeded');
+  });
+
   test('that fails is thrown with its own reason', async () => {
     const { drvs } = await clientOf((_, response) => json(response, view('failed')));
     const failure = drvs.waitForOperation({ id: 'o1' });

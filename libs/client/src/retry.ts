@@ -89,8 +89,10 @@ export class Retries {
     const { firstMs, laterMs, nodeMs, underWayMs } = this.limits;
     if (isPassing(error)) return wanted ?? (this.#hasResponded ? laterMs : firstMs);
     if (isNodeAway(error)) return nodeMs;
-    const isUnderWay = error instanceof DrvsError && typeof error.details?.retryAfterSeconds === 'number';
-    return isUnderWay && error.code === 'OperationUnderWay' ? underWayMs : 0;
+    if (!(error instanceof DrvsError) || typeof error.details?.retryAfterSeconds !== 'number') return 0;
+    // The database is unavailable. An operation continues when it returns, so whoever follows one must not give up.
+    if (error.code === 'Timeout') return wanted ?? 0;
+    return error.code === 'OperationUnderWay' ? underWayMs : 0;
   }
 }
 
