@@ -1,5 +1,7 @@
 // Backups of the busy DRVM. Each must hold all that was acknowledged before it began.
 import { expect } from '@jest/globals';
+import { eventually } from '../../support/stack.js';
+import { SLOW_MS, stack } from '../interactive/site.js';
 import { drvs } from '../people/lab.js';
 import { isAcknowledged } from './faults.js';
 
@@ -8,9 +10,19 @@ export const backups = [];
 
 export async function backUp(people) {
   const files = people.map((person) => [person, person.acknowledgedFiles()]);
-  await isAcknowledged('a backup', async () => {
+  const isDone = await isAcknowledged('a backup', async () => {
     backups.push({ id: (await drvs('backup create lab')).id, files });
   });
+  // It may have begun all the same, and a second one would be refused.
+  if (!isDone) await eventually('the unacknowledged backup ends', isNoneInProgress, SLOW_MS);
+}
+
+async function isNoneInProgress() {
+  for (const state of ['queued', 'running']) {
+    const operations = await stack.list(`operations?drvm=lab&state=${state}`);
+    if (operations.some(({ kind }) => kind.includes('backup'))) return false;
+  }
+  return true;
 }
 
 /** Restores a backup in place, and looks for its files. */

@@ -23,9 +23,10 @@ export async function isAcknowledged(what, request) {
     await request();
     return true;
   } catch (cause) {
-    if (overlapping(from, Date.now()).length > 0) return false;
-    throw new Error(`${what} failed without a fault, after ${Date.now() - from} ms: ${cause.message}`, {
-      cause,
-    });
+    const detail = `after ${Date.now() - from} ms: ${cause.message}`;
+    if (overlapping(from, Date.now()).length === 0)
+      throw new Error(`${what} failed without a fault, ${detail}`, { cause });
+    process.stderr.write(`${what} failed during a fault, ${detail.replaceAll('\n', ' ')}\n`);
+    return false;
   }
 }
