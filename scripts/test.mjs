@@ -274,7 +274,8 @@ try {
   let isBuilt = true;
   // Beside the build, which leaves a processor idle.
   const releases = covers('releases') && !isQuickRun ? buildReleases() : null;
-  if (paths.length === 0) {
+  // Some tests of the lab package or serve the portal without `drvs up`, which would build it.
+  if (paths.length === 0 || options.lab) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;
     if (isBuilt && !options['no-check'] && !options.lab && !interrupted) {
       if ((await run(process.execPath, ['scripts/check.mjs'])) !== 0) {
