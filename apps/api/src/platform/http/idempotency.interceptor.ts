@@ -1,6 +1,12 @@
 import { createHash } from 'node:crypto';
 import { DrvsError } from '@drvs/contracts';
-import { type CallHandler, type ExecutionContext, Injectable, type NestInterceptor } from '@nestjs/common';
+import {
+  type CallHandler,
+  type ExecutionContext,
+  Injectable,
+  Logger,
+  type NestInterceptor,
+} from '@nestjs/common';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { from, lastValueFrom, type Observable } from 'rxjs';
 import { actorLabel } from '../access/actor.js';
@@ -24,6 +30,8 @@ interface StoredResponse {
  */
 @Injectable()
 export class IdempotencyInterceptor implements NestInterceptor {
+  readonly #log = new Logger('Idempotency');
+
   constructor(
     private readonly database: Database,
     private readonly secretBox: SecretBox,
@@ -77,7 +85,10 @@ export class IdempotencyInterceptor implements NestInterceptor {
       }
       const kept: StoredResponse = { headers, body: body ?? null };
       const answer = this.secretBox.seal(Buffer.from(JSON.stringify(kept)), `idempotency/${owner}/${key}`);
-      await unrestricted.idempotencyKey.update({ where: id, data: { status: reply.statusCode, answer } });
+      // The change was made. An error would make the user repeat it, and submit a job twice.
+      await unrestricted.idempotencyKey
+        .update({ where: id, data: { status: reply.statusCode, answer } })
+        .catch((error: Error) => this.#log.warn(`a response was not stored: ${error.message}`));
       return body;
     } catch (error) {
       await unrestricted.idempotencyKey.deleteMany({ where: { actor: owner, key, status: null } });

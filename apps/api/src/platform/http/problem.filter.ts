@@ -39,7 +39,7 @@ export function toDrvsError(thrown: unknown): DrvsError {
   }
   if (isDatabaseAway(thrown)) {
     return new DrvsError('Timeout', 'the database did not respond in time', {
-      hint: 'Nothing was changed. Try again in a moment; see /readyz. DRVMs keep running without it.',
+      hint: 'Try again in a moment; see /readyz. Before you repeat a change, check whether it was made. DRVMs keep running without the database.',
       details: { retryAfterSeconds: 2 },
       cause: thrown,
     });

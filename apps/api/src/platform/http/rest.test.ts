@@ -77,6 +77,17 @@ describe('a change with an Idempotency-Key', () => {
     ).toHaveLength(1);
   });
 
+  it('is reported as made when the database fails before its response is stored', async () => {
+    await api.app.get(Database).unrestricted.$executeRawUnsafe(`
+      CREATE FUNCTION end_session() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN PERFORM pg_terminate_backend(pg_backend_pid()); RETURN NEW; END';
+      CREATE TRIGGER end_session BEFORE UPDATE ON idempotency_key
+        FOR EACH ROW WHEN (NEW.key = 'unstored') EXECUTE FUNCTION end_session()`);
+    const send = () => api.admin.post('/tenants', { name: 'unstored' }, { 'idempotency-key': 'unstored' });
+    expect((await send()).expect(201).name).toBe('unstored');
+    expect((await send()).expect(409).code).toBe('OperationUnderWay');
+  });
+
   it('may be sent again after an error, and keeps secrets sealed', async () => {
     const headers = { 'idempotency-key': 'k3' };
     expect((await api.admin.post('/tokens', { name: 't', role: 'member' }, headers)).status).toBe(400);
