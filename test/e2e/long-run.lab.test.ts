@@ -107,6 +107,7 @@ describeAsRoot('A full, busy site', () => {
     'squashfs',
     'openmpi',
     'restic',
+    'machines',
   )(`with the actions and faults of seed ${SEED}`, () => {
     // The gateway must return on the same port.
     setUpBusySite({ start: async () => startLinuxStack(2, { DRVS_SSH_PORT: String(await freePort()) }) });

@@ -9,6 +9,8 @@ import { liveMiBOf } from './live-memory.js';
 
 /** A heap keeps its size for a while after its garbage is gone. */
 const MEMORY_SLACK = { factor: 1.25, MiB: 24 };
+/** MALLOC_TRIM_THRESHOLD_ lets the gateway keep this much freed memory for its next buffers. */
+const GATEWAY_KEPT_MIB = 61;
 /** Compiled code and bounded caches grow a little. */
 const LIVE_SLACK_MIB = 16;
 /** Pools of connections vary by a few, and so do the helpers that a supervisor starts on demand. */
@@ -40,8 +42,9 @@ export async function measureLevels() {
       NODES.map((node) => ({ name: `a supervisor of ${name}`, pid: supervisorPidOf(stack, node, id) })),
     ),
   ];
-  // The API's resident memory varies by half with its garbage, which would hide a leak or look like one.
-  levels['live memory of api'] = await liveMiBOf(servers.find(({ name }) => name === 'api').pid);
+  // Their resident memory varies by half with their garbage, which would hide a leak or look like one.
+  for (const { name, pid } of servers.filter(({ name }) => ['api', 'gateway'].includes(name)))
+    levels[`live memory of ${name}`] = await liveMiBOf(pid);
   // The primary holds more than the other supervisor, and changes its node.
   const keepLargest = (name, amount) => (levels[name] = Math.max(levels[name] ?? 0, amount));
   for (const { name, pid } of servers) {
@@ -76,7 +79,8 @@ export async function measureLevels() {
 }
 
 function limitOf(name, level = 0) {
-  if (name.startsWith('memory')) return level * MEMORY_SLACK.factor + MEMORY_SLACK.MiB;
+  const keptMiB = name === 'memory of gateway' ? GATEWAY_KEPT_MIB : 0;
+  if (name.startsWith('memory')) return level * MEMORY_SLACK.factor + MEMORY_SLACK.MiB + keptMiB;
   if (name.startsWith('live memory')) return level + LIVE_SLACK_MIB;
   return level + (COUNT_SLACK[name.split(' ')[0]] ?? 0);
 }

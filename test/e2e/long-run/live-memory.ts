@@ -25,5 +25,6 @@ export async function liveMiBOf(pid) {
   const { usedSize, backingStorageSize } = await call('Runtime.getHeapUsage');
   send('Runtime.evaluate', { expression: 'process._debugEnd()' });
   await once(socket, 'close');
+  await eventually(`process ${pid} frees ${INSPECTOR}`, async () => !isInspecting(pid));
   return Math.round((usedSize + backingStorageSize) / 2 ** 20);
 }
