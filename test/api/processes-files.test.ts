@@ -2,6 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type DrvmView,
   DrvsError,
@@ -240,6 +241,15 @@ describe('processes', () => {
     expect(JSON.parse(Buffer.from(value!).toString())).toMatchObject({ stream: 'stdout' });
     stop.abort();
     await until('the stream in the container has ended', () => hasEnded);
+  });
+
+  test.each(['output', 'output?follow=true'])('a slow refusal of %s keeps its status', async (path) => {
+    home.containerCall = async () => {
+      await sleep(500);
+      throw new DrvsError('NotAllowed', 'task 12 belongs to ana');
+    };
+    const response = await fetch(url(`drvms/fisica/processes/12/${path}`), { headers: bearer() });
+    expect([response.status, (await response.json()).detail]).toEqual([403, 'task 12 belongs to ana']);
   });
 
   test('a writer waits for a reader that does not read', async () => {

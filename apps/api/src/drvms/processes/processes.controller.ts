@@ -22,8 +22,11 @@ import { ProcessesService } from './processes.service.js';
 /** A request may wait this long at most; a client that wants to wait longer asks again. */
 export const MAX_WAIT_SECONDS = 300;
 const NDJSON = 'application/x-ndjson';
-/** Without any output for this long the response headers are sent, so that the client knows it is being served. */
-const HEAD_AFTER_MS = 300;
+/**
+ * A reader that waits for output gets the response headers after this long. An error can then only break the
+ * connection, so a busy node has more time to refuse a reader that has not started the process itself.
+ */
+const HEAD_AFTER_MS = { attached: 300, following: 3_000 };
 /** An empty line this often keeps proxies from closing an attached stream, and lets TCP notice a dead client. */
 const KEEP_ALIVE_MS = 15_000;
 
@@ -192,7 +195,8 @@ export class ProcessesController {
     const signal = hangUpSignal(reply);
     const lines = new StreamedResponse(reply, { 'content-type': NDJSON }, signal);
     const write = (line: object): Promise<void> => lines.write(`${JSON.stringify(line)}\n`);
-    const headTimer = setTimeout(() => lines.begin(), HEAD_AFTER_MS);
+    const headAfterMs = attached ? HEAD_AFTER_MS.attached : HEAD_AFTER_MS.following;
+    const headTimer = attached || follow ? setTimeout(() => lines.begin(), headAfterMs) : undefined;
     const keepAlive = attached ? setInterval(() => reply.raw.write('\n'), KEEP_ALIVE_MS) : undefined;
     const read = () =>
       this.processes.output(
