@@ -16,22 +16,25 @@ export const totals = { jobs: 0, restarts: 0, logins: 0, uploads: 0, bytes: 0, u
 
 /**
  * A job that prints `started` first has completed. Each further start has a note with its reason in the job's output,
- * and a node was lost meanwhile.
+ * and a node was lost meanwhile. A run that was lost before it opened its output has its reason only in the job's record.
  * @returns the output of its last run
  */
 export function expectExplainedRuns(job) {
   const runs = job.output.split(/^(?=started$)/m).filter((text) => text.startsWith('started'));
+  const notes = job.output.match(REQUEUE_NOTE)?.length ?? 0;
   const seen = {
     ...job,
-    startsTooOften: runs.length > job.restarts + 1,
-    notes: job.output.match(REQUEUE_NOTE)?.length ?? 0,
+    startsTooOften: runs.length > notes + 1,
+    hasExtraNotes: notes > job.restarts,
+    lacksReason: notes < job.restarts && !job.detail,
     isUnexplained: job.restarts > lossesBetween(Date.parse(job.submittedAt), Date.parse(job.endedAt)),
   };
   expect(seen).toEqual({
     ...seen,
     state: 'COMPLETED',
     startsTooOften: false,
-    notes: job.restarts,
+    hasExtraNotes: false,
+    lacksReason: false,
     isUnexplained: false,
   });
   totals.jobs++;

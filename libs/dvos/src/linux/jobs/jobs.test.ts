@@ -217,6 +217,19 @@ test('a job that loses its task starts again only if it may be requeued', async 
   await until(() => requeued.restarts === 1 && requeued.state === 'RUNNING');
 });
 
+test('a job that is lost before it has opened its output keeps the reason in its record', async () => {
+  const append = jest.spyOn(primary.system.parts.files, 'append');
+  append.mockRejectedValue(new DrvsError('NotFound', 'there is no such file'));
+  const job = await submit(1, { mayRequeue: true });
+  await reaches(job, 'RUNNING');
+  primary.system.parts.tasks.lose(headOf(job), 'node lost: n1');
+  await until(() => started.length === 2 && !primary.jobs.isBusy(job));
+  exit(job, 0);
+  await reaches(job, 'COMPLETED');
+  expect(append).toHaveBeenCalledTimes(1);
+  expect(job).toMatchObject({ restarts: 1, detail: 'node lost: n1' });
+});
+
 test.each([
   ['responds', 'COMPLETED'],
   ['turns out to be lost', 'NODE_FAIL'],
