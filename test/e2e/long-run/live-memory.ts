@@ -11,8 +11,12 @@ const isInspecting = (pid) =>
 
 /** Collects the garbage. @returns the MiB of the objects and buffers that remain */
 export async function liveMiBOf(pid) {
-  process.kill(pid, 'SIGUSR1');
-  await eventually(`process ${pid} listens on ${INSPECTOR}`, async () => isInspecting(pid));
+  // Node ignores the signal while a process of another seed's run holds the port.
+  await eventually(`process ${pid} listens on ${INSPECTOR}`, async () => {
+    if (isInspecting(pid)) return true;
+    process.kill(pid, 'SIGUSR1');
+    return false;
+  });
   const [{ webSocketDebuggerUrl }] = await (await fetch(`http://${INSPECTOR}/json`)).json();
   const socket = new WebSocket(webSocketDebuggerUrl);
   await once(socket, 'open');

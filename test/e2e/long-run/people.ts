@@ -11,6 +11,8 @@ import { isAcknowledged, lossesBetween } from './faults.js';
 const MAX_UNFINISHED_JOBS = 3;
 const MAX_UPLOAD_BYTES = 8 << 20;
 const REQUEUE_NOTE = /^slurmstepd: error: .* DUE TO JOB REQUEUE \*\*\* \((.+)\)\n/gm;
+/** The record holds the last reason alone, so a later save replaces that of a loss. */
+const REASON_IN_RECORD = /node lost|its node or the DRVM was stopped|it was saved/;
 
 export const totals = { jobs: 0, restarts: 0, logins: 0, uploads: 0, bytes: 0, unacknowledged: 0 };
 
@@ -26,7 +28,7 @@ export function expectExplainedRuns(job) {
     ...job,
     startsTooOften: runs.length > notes + 1,
     hasExtraNotes: notes > job.restarts,
-    lacksReason: notes < job.restarts && !job.detail,
+    lacksReason: notes < job.restarts && !REASON_IN_RECORD.test(job.detail ?? ''),
     isUnexplained: job.restarts > lossesBetween(Date.parse(job.submittedAt), Date.parse(job.endedAt)),
   };
   expect(seen).toEqual({
