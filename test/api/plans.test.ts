@@ -184,6 +184,33 @@ describe('a balance', () => {
     expect(guests.moves).toEqual([]);
   });
 
+  test('outlasts the loop device and the veth of a job, but not a change of what its node has', async () => {
+    const agent = nodes[2]!;
+    const inventory = agent.inventory();
+    const link = { mac: null, speedMbps: null, state: 'up' };
+    const disk = { kind: 'block', path: null, sizeBytes: 2 ** 30 };
+    const applyAfter = async (change) => {
+      const made = await plan({ kind: 'drain', node: 'node3' });
+      agent.emit('inventory', Object.assign(inventory, change));
+      const where = { id: agent.nodeId, inventory: { equals: inventory } };
+      await until('the report is stored', () => database.unrestricted.node.findFirst({ where }));
+      return carriedOut(made);
+    };
+    expect(
+      await applyAfter({
+        interfaces: [...inventory.interfaces, { ...link, name: 'veth1', addresses: ['fe80::1/64'] }],
+        devices: [{ ...disk, id: 'block:loop0', name: 'loop0', traits: ['virtual'] }],
+      }),
+    ).toMatchObject({ state: 'succeeded' });
+    for (const change of [
+      { interfaces: [{ ...link, name: 'eth0', addresses: ['198.51.100.1/24'] }] },
+      { devices: [{ ...disk, id: 'block:sdb', name: 'sdb', traits: [] }] },
+      { traits: ['fast'] },
+      { offered: { ...agent.offered, cpuMilli: 2_000 } },
+    ])
+      await expect(applyAfter(change)).rejects.toThrow('node3 has changed');
+  });
+
   test('says so when a DRVM does not answer, and plans for the others', async () => {
     const id = await drvm('fisica', 3, 1536, ['node1', 'node2', 'node3']);
     guests.run(id, 1, 'node1');

@@ -54,6 +54,10 @@ export const nodeRepository = {
     return tx.node.updateMany({ where, data: { ...change, ...NEXT_GENERATION } });
   },
 
+  async setInventory(tx: Writer, id: string, inventory: Prisma.InputJsonObject): Promise<void> {
+    await tx.node.update({ where: { id }, data: { inventory }, select: { id: true } });
+  },
+
   async setFoundTraits(tx: Writer, id: string, foundTraits: string[], poolGiB?: number): Promise<void> {
     await tx.node.update({ where: { id }, data: { foundTraits, poolGiB }, select: { id: true } });
   },

@@ -10,11 +10,11 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
+import { hasSameLastingFacts } from '../../cluster/nodes/lasting-facts.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { HeartbeatEnergy } from '../../cluster/power/heartbeat-energy.js';
 import { powerRepository } from '../../cluster/power/power.repository.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
-import type { Prisma } from '../../gen/client.js';
 import { recordLostProcess } from '../../operations/lost-processes.js';
 import { systemActor } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -185,10 +185,9 @@ export class NodeReports {
         agentVersion: inventory.agentVersion,
       };
       if (!node || isDeepStrictEqual(node, known)) return;
-      await nodeRepository.revise(tx, nodeId, {
-        inventory: inventory as unknown as Prisma.InputJsonObject,
-        agentVersion: inventory.agentVersion,
-      });
+      if (node.agentVersion === known.agentVersion && hasSameLastingFacts(node.inventory, known.inventory))
+        await nodeRepository.setInventory(tx, nodeId, known.inventory);
+      else await nodeRepository.revise(tx, nodeId, known);
       const short = await applyInventory(tx, nodeId, inventory);
       if (short.length === 0) return;
       await recordEvent(tx, {
