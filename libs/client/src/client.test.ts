@@ -3,8 +3,8 @@ import type { AddressInfo } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { OperationView } from '@drvs/contracts';
-import { afterEach, describe, expect, test } from '@jest/globals';
+import { IDEMPOTENCY_KEY_HELD_MS, type OperationView } from '@drvs/contracts';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import {
   ApiUnreachable,
   Conflict,
@@ -144,6 +144,23 @@ describe('a request', () => {
     });
     await drvs.rest.POST('/api/v1/tenants', { body: { name: 'x' } });
     expect(asked).toHaveLength(4);
+  });
+
+  test('is given up before the API would free its key and make the change again', async () => {
+    let nowMs = 0;
+    const clock = jest.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    open.push({ close: () => clock.mockRestore() });
+    const { drvs } = await clientOf(
+      (_, response) => {
+        if (nowMs >= IDEMPOTENCY_KEY_HELD_MS) json(response, {}, 201);
+        else problem(response, 409, 'OperationUnderWay', { retryAfterSeconds: 1 });
+        nowMs += 10_000;
+      },
+      { firstPauseMs: 1, longestPauseMs: 1 },
+    );
+    await expect(drvs.rest.POST('/api/v1/tenants', { body: { name: 'x' } })).rejects.toMatchObject({
+      code: 'OperationUnderWay',
+    });
   });
 
   test('to where nobody listens, or something else does, says so', async () => {

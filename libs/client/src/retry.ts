@@ -2,7 +2,7 @@
  * When a request that failed is sent again. An API that restarts comes back; a node behind it may; a refusal stays what
  * it is. Changes carry an Idempotency-Key, so that sending one again does not make it twice.
  */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, IDEMPOTENCY_KEY_HELD_MS } from '@drvs/contracts';
 
 export interface RetryLimits {
   /** How long a first request is retried without a response: an API that restarts needs about ten seconds. */
@@ -11,7 +11,7 @@ export interface RetryLimits {
   laterMs: number;
   /** Agents need some seconds to find an API again that was restarted; a node that is down is said to be so after that. */
   nodeMs: number;
-  /** A change whose first sending died with the API is held to be under way there for two minutes. */
+  /** Ends before the API frees the key of a change whose response it lost: that change may have been made. */
   underWayMs: number;
   /** After this long, `onSilence` is called. */
   tellAfterMs: number;
@@ -23,7 +23,7 @@ export const RETRY_LIMITS: RetryLimits = {
   firstMs: 15_000,
   laterMs: 60_000,
   nodeMs: 10_000,
-  underWayMs: 150_000,
+  underWayMs: IDEMPOTENCY_KEY_HELD_MS - 30_000,
   tellAfterMs: 1_000,
   firstPauseMs: 100,
   longestPauseMs: 2_000,

@@ -14,6 +14,7 @@ export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';
 export * from './guest-hardware.js';
+export * from './idempotency.js';
 export * from './images.js';
 export * from './job-loans.js';
 export * from './job-queue.js';

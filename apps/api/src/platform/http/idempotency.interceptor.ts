@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, IDEMPOTENCY_KEY_HELD_MS } from '@drvs/contracts';
 import {
   type CallHandler,
   type ExecutionContext,
@@ -15,8 +15,6 @@ import { Database } from '../database/database.js';
 
 const CHANGES = new Set(['POST', 'PUT', 'PATCH', 'DELETE']);
 const MAX_KEY_LENGTH = 200;
-/** A change that has not responded within this is taken for dead, and the key may be used again. */
-const UNDER_WAY_FOR_MS = 120_000;
 const KEPT_HEADERS = ['etag', 'location', 'content-type'] as const;
 
 interface StoredResponse {
@@ -67,7 +65,7 @@ export class IdempotencyInterceptor implements NestInterceptor {
       .update(JSON.stringify([request.method, request.url, request.body ?? null]))
       .digest('hex');
     const { unrestricted } = this.database;
-    const staleBefore = new Date(Date.now() - UNDER_WAY_FOR_MS);
+    const staleBefore = new Date(Date.now() - IDEMPOTENCY_KEY_HELD_MS);
     await unrestricted.idempotencyKey.deleteMany({
       where: { actor: owner, key, status: null, createdAt: { lt: staleBefore } },
     });
@@ -113,7 +111,7 @@ export class IdempotencyInterceptor implements NestInterceptor {
         'OperationUnderWay',
         'the first request with this Idempotency-Key is still in progress',
         {
-          hint: 'Try again in a moment with the same key.',
+          hint: 'Try again in a moment with the same key. If the API was interrupted, the change may have been made: check before you repeat it.',
           details: { retryAfterSeconds: 1 },
         },
       );
