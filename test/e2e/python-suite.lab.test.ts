@@ -18,6 +18,8 @@ const DOCUMENTED = [
   [/\.TestEPoll\.test_control_and_wait$/, /\] is not false/],
   // A relative timeout counts again.
   [/SelectorTestCase\.test_timeout$/, /dt <= 2\.0, dt\)\n.*: ([2-9]|\d\d)\./],
+  // An unread UDP datagram is lost.
+  [/test_socket\.\w*UDP\w*\./, /TimeoutError: timed out/],
 ];
 const HANG_MS = 400_000;
 jest.setTimeout(SLOW_MS);
