@@ -68,6 +68,19 @@ def inherited_lock():
 
 
 @case
+def rewound_directory():
+    "a directory that is read again with `rewinddir`"
+    open("entry", "w").close()
+    buffer = ctypes.create_string_buffer(32768)
+    fd = os.open(".", os.O_RDONLY)
+    assert libc.getdents64(fd, buffer, len(buffer)) > 0
+    moved()
+    assert libc.getdents64(fd, buffer, len(buffer)) == 0
+    os.lseek(fd, 0, os.SEEK_SET)
+    assert "entry" in os.listdir(fd)
+
+
+@case
 def orphans():
     "orphans, such as those of `nohup` after a logout"
     set_child_subreaper = 36

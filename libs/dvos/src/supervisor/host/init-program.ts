@@ -77,6 +77,7 @@ export function hostProgramFolder(): Promise<string> {
       '-fPIC',
       ...[
         'criu-boot-clock.c',
+        'criu-directories.c',
         'criu-preload.c',
         'criu-process-tree.c',
         'criu-ptrace.c',
