@@ -9,8 +9,9 @@ import { liveMiBOf } from './live-memory.js';
 
 /** A heap keeps its size for a while after its garbage is gone. */
 const MEMORY_SLACK = { factor: 1.25, MiB: 24 };
-/** MALLOC_TRIM_THRESHOLD_ lets the gateway keep this much freed memory for its next buffers. */
-const GATEWAY_KEPT_MIB = 61;
+/** These relay data in large buffers, of which glibc keeps up to its trim threshold once they are free. */
+const RELAYS = ['gateway', ...NODES];
+const MAX_TRIM_THRESHOLD_MIB = 64;
 /** Compiled code and bounded caches grow a little. */
 const LIVE_SLACK_MIB = 16;
 /** Pools of connections vary by a few, and so do the helpers that a supervisor starts on demand. */
@@ -43,7 +44,7 @@ export async function measureLevels() {
     ),
   ];
   // Their resident memory varies by half with their garbage, which would hide a leak or look like one.
-  for (const { name, pid } of servers.filter(({ name }) => ['api', 'gateway'].includes(name)))
+  for (const { name, pid } of servers.filter(({ name }) => ['api', ...RELAYS].includes(name)))
     levels[`live memory of ${name}`] = await liveMiBOf(pid);
   // The primary holds more than the other supervisor, and changes its node.
   const keepLargest = (name, amount) => (levels[name] = Math.max(levels[name] ?? 0, amount));
@@ -79,7 +80,7 @@ export async function measureLevels() {
 }
 
 function limitOf(name, level = 0) {
-  const keptMiB = name === 'memory of gateway' ? GATEWAY_KEPT_MIB : 0;
+  const keptMiB = RELAYS.some((relay) => name === `memory of ${relay}`) ? MAX_TRIM_THRESHOLD_MIB : 0;
   if (name.startsWith('memory')) return level * MEMORY_SLACK.factor + MEMORY_SLACK.MiB + keptMiB;
   if (name.startsWith('live memory')) return level + LIVE_SLACK_MIB;
   return level + (COUNT_SLACK[name.split(' ')[0]] ?? 0);
