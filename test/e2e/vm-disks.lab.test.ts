@@ -66,6 +66,9 @@ describeOnNodes('A guest with three disks', 2, () => {
     await create('--cpu 1 --memory 1Gi --disk 2Gi --nodes node1 --image three');
     await expectImportedData();
     writer = await start(`exec sudo perl -e '${WRITER}'`);
+    // A new QEMU has room in its code cache for another CPU.
+    await drvs('drvm suspend lab');
+    await drvs('drvm resume lab');
     const [, before] = await sizeInGuest();
     expect(await warningOf('drvm resize lab cpu=2 memory=1300Mi')).toBeUndefined();
     expect(await sizeInGuest()).toEqual([2, before + 256]);

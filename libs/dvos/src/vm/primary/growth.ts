@@ -2,14 +2,7 @@
 
 import { DrvsError, guestCpus, guestMemoryMiB, vmRoomMiB } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
-import {
-  cpuDevice,
-  DIMM_STEP_MIB,
-  dimmParts,
-  freeCpuPlaces,
-  MEMORY_SLOTS,
-  readGrowth,
-} from '../qemu/hotplug.js';
+import { addCpus, DIMM_STEP_MIB, dimmParts, MEMORY_SLOTS, readGrowth } from '../qemu/hotplug.js';
 import { partsOf } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
@@ -98,16 +91,14 @@ async function grow(guests: Guests, guest: Guest, wanted: Wanted): Promise<strin
   const wantedMiB = wholeSteps(guestMemoryMiB(wanted.chargedMiB));
   const sizeMiB = dimms.length < MEMORY_SLOTS ? Math.min(wantedMiB, wholeSteps(maxMemoryMiB)) : 0;
   try {
-    if (cpus > instance.cpus)
-      for (const cpu of (await freeCpuPlaces(qmp)).slice(0, cpus - instance.cpus))
-        await qmp.call('device_add', cpuDevice(cpu));
+    if (cpus > instance.cpus) await addCpus(qmp, instance, cpus - instance.cpus);
     if (sizeMiB > 0) await addMemory(guests, guest, sizeMiB, wanted.chargedMiB);
   } finally {
     await readGrowth(qmp, instance);
     await guests.store();
   }
   return [
-    ...(cpus < wanted.cpus ? [`${name} can have ${cpus} CPUs until it is restarted`] : []),
+    ...(instance.cpus < wanted.cpus ? [`${name} can have ${instance.cpus} CPUs until it is restarted`] : []),
     ...(sizeMiB < wantedMiB
       ? [`${name} can have ${instance.memoryMiB} MiB of its own until it is restarted`]
       : []),

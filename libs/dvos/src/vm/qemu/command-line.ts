@@ -12,7 +12,7 @@ import {
   type MemoryShare,
   mainSocket,
 } from '../record.js';
-import { cpuDevice, dimmParts, MEMORY_SLOTS } from './hotplug.js';
+import { CODE_CACHE_MIB, cpuDevice, dimmParts, MEMORY_SLOTS } from './hotplug.js';
 
 const SANDBOX = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny';
 const PCI = {
@@ -237,7 +237,7 @@ export function guestCommand(
       '-cpu',
       `${model!.cpu},enforce`,
     ],
-    ...['-accel', accelerator === 'kvm' ? 'kvm' : 'tcg,tb-size=64'],
+    ...['-accel', accelerator === 'kvm' ? 'kvm' : `tcg,tb-size=${CODE_CACHE_MIB}`],
     ...sizeArguments(instance),
     ...['agent', 'serial'].flatMap((id) => [
       '-chardev',

@@ -15,6 +15,9 @@ const LEAST_MAX_CPUS = 16;
 const LEAST_MAX_MEMORY_MIB = 65_536;
 /** With slots, Linux reserves 64 MiB for DMA buffers, which a smaller guest cannot spare. */
 const MIN_MIB_FOR_SLOTS = 512;
+/** The emulator's cache of translated code. QEMU divides it into regions, and empties it only when all are taken. */
+export const CODE_CACHE_MIB = 64;
+const MAX_CODE_REGION_MIB = 2;
 
 export function growthFor({ cpus, memoryMiB }: Pick<Instance, 'cpus' | 'memoryMiB'>): Growth {
   // QEMU may align each slot to 1 GiB. The guest must not need more address bits for what it may never get.
@@ -61,9 +64,28 @@ const cpusWhere = async (qmp: Qmp, isWanted: (path?: string) => boolean): Promis
     .map(({ type, props }) => ({ driver: type, place: props }))
     .reverse();
 
-/** In rising order. */
-export const freeCpuPlaces = (qmp: Qmp): Promise<Growth['cpus']> =>
-  cpusWhere(qmp, (path) => path === undefined);
+/** Adds up to `count` CPUs. An emulated guest pauses for it, so that its code cache does not fill meanwhile. */
+export async function addCpus(qmp: Qmp, { accelerator, cpus }: Instance, count: number): Promise<void> {
+  const isEmulated = accelerator === 'tcg';
+  const mustPause = isEmulated && (await qmp.status()) === 'running';
+  if (mustPause) await qmp.call('stop');
+  try {
+    const limit = isEmulated ? Math.min(count, await freeCodeRegions(qmp, cpus)) : count;
+    const places = await cpusWhere(qmp, (path) => path === undefined);
+    for (const cpu of places.slice(0, limit)) await qmp.call('device_add', cpuDevice(cpu));
+  } finally {
+    if (mustPause) await qmp.call('cont');
+  }
+}
+
+/** Each emulated CPU needs a region of the code cache, and QEMU aborts if a new one finds none. @returns a lower bound */
+async function freeCodeRegions(qmp: Qmp, cpus: number): Promise<number> {
+  const report = await qmp.call<{ 'human-readable-text': string }>('x-query-jit');
+  const size = /^gen code size +(\d+)\/(\d+)$/m.exec(report['human-readable-text']);
+  if (size === null) return 0;
+  const regions = CODE_CACHE_MIB / MAX_CODE_REGION_MIB;
+  return Math.max(0, Math.floor(regions * (1 - Number(size[1]) / Number(size[2]))) - cpus);
+}
 
 /** Updates the instance, since an addition may have been interrupted, and a guest may eject a device. The caller stores it. */
 export async function readGrowth(qmp: Qmp, instance: Instance): Promise<void> {
