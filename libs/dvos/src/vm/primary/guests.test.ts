@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
 import { type Duplex, duplexPair } from 'node:stream';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { readGuestRecords } from '../record.js';
 import type { Guest } from './guest.js';
 import { guestPlaces } from './guest-places.js';
@@ -19,13 +19,14 @@ let guest: Guest;
 let qemus: Map<string, string>;
 let events: string[];
 let canStart: boolean;
+let addedCpu: string | undefined;
 
 function serve(method: string, { name }: { name: string }): unknown {
   switch (method) {
     case 'slice.join':
       return { pids: [], proof: null, report: REPORT };
     case 'vm.describe':
-      return { accelerator: 'tcg', cpu: 'max' };
+      return { accelerator: 'tcg', cpu: 'max', canGrow: true };
     case 'vm.run':
       return { output: '1073741824' };
     case 'vm.start':
@@ -49,7 +50,11 @@ function openSocket(_index: number, socket: string): Duplex {
   createInterface(far).on('line', (line) => {
     const { execute, id } = JSON.parse(line);
     if (execute === 'cont') qemus.set(name, 'running');
+    if (execute === 'device_add') addedCpu = '/machine/peripheral/cpu';
     const responses = {
+      'query-hotpluggable-cpus': [{ type: 'cpu', props: { 'core-id': 2 }, 'qom-path': addedCpu }],
+      'query-memory-devices': [],
+      'x-query-jit': { 'human-readable-text': 'gen code size 0/64' },
       'query-status': { status: qemus.get(name) },
       'query-migrate': { status: 'completed' },
       'query-blockstats': [],
@@ -93,6 +98,7 @@ beforeEach(async () => {
   qemus = new Map();
   events = [];
   canStart = true;
+  addedCpu = undefined;
   await openPrimary();
 });
 afterEach(() => {
@@ -145,6 +151,18 @@ test('a boot that has failed is reported, and is not tried again at once', async
   primary.guests.wake();
   await reconcile();
   expect([guest.state, primary.guests.refusal]).toEqual(['booting', undefined]);
+});
+
+test('a task that starts right after a guest has grown is given the new size', async () => {
+  await reconcile();
+  const { nodes } = primary.system.parts;
+  guest.agent.isUp = true;
+  jest.spyOn(guest.agent, 'ask').mockResolvedValue(Buffer.alloc(0));
+  await nodes.join(guest.index);
+  expect(nodes.reportOf(guest.index).cpuMilli).toBe(2_000);
+  const slices = [{ node: 'n1', cpuMilli: 3_000 }];
+  expect(await primary.methods['guest.grow']({ slices })).toEqual({ warnings: [] });
+  expect(nodes.reportOf(guest.index).cpuMilli).toBe(3_000);
 });
 
 test('the next primary adopts a running guest', async () => {

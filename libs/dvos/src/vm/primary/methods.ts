@@ -13,7 +13,6 @@ import { GuestBackups } from './backups.js';
 import { openPort, openScreen } from './connections.js';
 import { copyForExport } from './disk-copies.js';
 import { diskOf, growDisks } from './disks.js';
-import { growGuests } from './growth.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { migratePart } from './migration.js';
@@ -131,7 +130,6 @@ export function vmMethods(
       await controlGuest(guests, guests.named(guest), action, force);
       return guestRow(guests, guests.named(guest));
     },
-    'guest.grow': async ({ slices }) => ({ warnings: await growGuests(guests, slices) }),
     'guest.skipShutdown'() {
       guests.forcedStop = new Deadline(FORCED_STOP_MS);
       guests.wake();

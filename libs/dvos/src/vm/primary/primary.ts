@@ -32,6 +32,7 @@ import { type GuestRecord, partsOf } from '../record.js';
 import type { Tunnels } from '../tunnels.js';
 import { awaitRelayed } from './connections.js';
 import { DiskReader } from './disk-reader.js';
+import { growGuests } from './growth.js';
 import type { Guest } from './guest.js';
 import { guestPlaces, reportOf } from './guest-places.js';
 import { Guests } from './guests.js';
@@ -91,7 +92,11 @@ export class VmPrimary implements Primary {
     const isReadable = isStorageOnly && records[0]?.saved && records[0].isSynced;
     this.#diskReader = isReadable ? new DiskReader(guests, guests.all[0]!) : null;
     this.guests = guests;
-    this.methods = { ...vmMethods(guests, this.system), ...guestFileMethods(files) };
+    this.methods = {
+      ...vmMethods(guests, this.system),
+      ...guestFileMethods(files),
+      'guest.grow': (params) => this.#grow(params),
+    };
   }
 
   get #reader(): DiskReader | null {
@@ -198,17 +203,28 @@ export class VmPrimary implements Primary {
     await this.system.stop(0, isAlone || isSuspended(guests));
   }
 
-  /** Also notices an agent that hangs, and an init that root has killed. */
+  async #grow({ slices }: Params<'guest.grow'>): Promise<{ warnings: string[] }> {
+    const warnings = await growGuests(this.guests, slices);
+    // A new task takes its number of threads and its heap size from the last measurement.
+    await Promise.all(this.guests.all.map((guest) => this.#measure(guest)));
+    return { warnings };
+  }
+
   async #watchTasks(guest: Guest): Promise<void> {
+    const { signal } = this.system.parts;
+    for (; !signal.aborted; await delay(MEASURE_EVERY_MS, undefined, { ref: false }))
+      await this.#measure(guest);
+  }
+
+  /** Also notices an agent that hangs, and an init that root has killed. */
+  async #measure(guest: Guest): Promise<void> {
     const { parts } = this.system;
-    for (; !parts.signal.aborted; await delay(MEASURE_EVERY_MS, undefined, { ref: false })) {
-      const report =
-        guest.isUsable && (await reportOf(this.guests, guest).catch(logFailure(`measuring ${guest.name}`)));
-      if (!report || parts.signal.aborted) continue;
-      for (const task of guest.tasks)
-        if (report.tasks.some(({ pid, isRunning }) => pid === task.pid && !isRunning))
-          parts.links.disconnect(task);
-      applyReport(parts, guest.index, report);
-    }
+    const report =
+      guest.isUsable && (await reportOf(this.guests, guest).catch(logFailure(`measuring ${guest.name}`)));
+    if (!report || parts.signal.aborted) return;
+    for (const task of guest.tasks)
+      if (report.tasks.some(({ pid, isRunning }) => pid === task.pid && !isRunning))
+        parts.links.disconnect(task);
+    applyReport(parts, guest.index, report);
   }
 }
