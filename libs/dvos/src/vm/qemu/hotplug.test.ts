@@ -38,8 +38,8 @@ function hotplugTests() {
     const assemble = 'as --32 -o disk.o; ld -m elf_i386 -Ttext 0 -e 0 --oformat binary -o disk disk.o';
     execFileSync('sh', ['-ec', assemble], { cwd, input: FILLS_THE_CACHE });
     const options = `-S -nodefaults -display none -qmp stdio -drive file=disk,format=raw -accel tcg,tb-size=${CODE_CACHE_MIB} -smp 1,maxcpus=${MAX_CPUS}`;
-    const [file, ...args] = [...(await qemuCommand()), ...options.split(' ')];
-    qemu = spawn(file, args, { cwd, stdio: ['pipe', 'pipe', 'inherit'] });
+    const args = ['--pdeathsig', 'KILL', ...(await qemuCommand()), ...options.split(' ')];
+    qemu = spawn('setpriv', args, { cwd, stdio: ['pipe', 'pipe', 'inherit'] });
     qmp = new Qmp(Duplex.from({ readable: qemu.stdout, writable: qemu.stdin }).on('error', () => {}));
   });
   afterEach(() => {
