@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, MAX_FRAME_BYTES, RpcPeer } from '@drvs/contracts';
+import { preventExitDeadlock } from '@drvs/drvmm-core/host';
 import { Logger } from '@nestjs/common';
 import { WebSocket } from 'ws';
 import { websocketPipe } from './cluster/agents/websocket-pipe.js';
@@ -22,6 +23,7 @@ const PING_EVERY_MS = 10_000;
 /** For a renewed certificate. */
 const CONFIGURE_EVERY_MS = 3_600_000;
 
+preventExitDeadlock();
 const config = readConfig({ ...process.env, DATABASE_URL: 'postgresql://unused/unused' });
 const apiUrl = process.env.DRVS_API_URL || localApiUrl(config);
 const log = new PinoLogger(config.logLevel, 'gateway');

@@ -1,7 +1,7 @@
 import type { Server } from 'node:http';
 import { setFlagsFromString } from 'node:v8';
 import { DrvsError } from '@drvs/contracts';
-import { trustSystemAuthorities } from '@drvs/drvmm-core/host';
+import { preventExitDeadlock, trustSystemAuthorities } from '@drvs/drvmm-core/host';
 import { createApp } from './app.js';
 import { recoverAdministrator } from './identity/users/recover-administrator.js';
 import { type Config, readConfig } from './platform/config/config.js';
@@ -38,6 +38,7 @@ async function main(): Promise<void> {
   // Prisma's query compiler is WebAssembly, and its results are cached. With the default budget, V8 spends a tenth of
   // the start's CPU time optimizing functions that then rarely run.
   setFlagsFromString('--wasm-tiering-budget=1000000000');
+  preventExitDeadlock();
   const app = await createApp(config);
   let isStopping = false;
   const stop = (signal: string) => {

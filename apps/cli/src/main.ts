@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import './polyfills.js';
+import { preventExitDeadlock } from '@drvs/drvmm-core/host';
 import { execute } from './execute.js';
 import { Shell } from './shell.js';
 
@@ -8,6 +9,7 @@ const EXIT_BROKEN_PIPE = 141;
 // Windows would look for `notepad` or `tar` in the current directory first, which may hold a download.
 if (process.platform === 'win32') process.env.NoDefaultCurrentDirectoryInExePath = '1';
 
+preventExitDeadlock();
 const shell = new Shell();
 // The reader of a pipe may leave when it has seen enough (`| head`): then nothing is reported.
 for (const stream of [shell.stdout, shell.stderr]) {

@@ -1,8 +1,12 @@
 import { DrvsError } from '@drvs/contracts';
-import { programsFolder, trustSystemAuthorities } from '@drvs/drvmm-core/host';
+import {
+  preventExitDeadlock,
+  programsFolder,
+  trustSystemAuthorities,
+  tuneGcForTransfers,
+} from '@drvs/drvmm-core/host';
 import { initPool } from '@drvs/drvmm-core/storage';
 import { DVOS_DRIVERS } from '@drvs/dvos';
-import { tuneGcForTransfers } from '@drvs/dvos/host';
 import { SettingsError } from '@drvs/input';
 import { Agent } from './agent.js';
 import { parseCommand, parseConfig, USAGE } from './config.js';
@@ -15,6 +19,7 @@ import { AGENT_VERSION } from './version.js';
 /** After SIGUSR2 or `stop-containers` guests get this long to end by themselves. */
 const STOP_GRACE_MS = 5_000;
 
+preventExitDeadlock();
 tuneGcForTransfers();
 const args = process.argv.slice(2);
 

@@ -1,6 +1,6 @@
 /** The process that `drvs up` leaves behind: node supervisor.js <repository> <data> [--no-portal] */
 
-import { takeLock } from '@drvs/drvmm-core/host';
+import { preventExitDeadlock, takeLock } from '@drvs/drvmm-core/host';
 import { dataFolder, readStack } from './data-folder.js';
 import { LocalPowerServer, localPowerSocket } from './local-power.js';
 import { partsOf, STACK_MARK, urlOf } from './parts.js';
@@ -13,6 +13,7 @@ const report = (text: string): void => {
   process.stdout.write(`${new Date().toISOString()} ${text}\n`);
 };
 
+preventExitDeadlock();
 const [root, data, ...flags] = process.argv.slice(2);
 if (!root || !data) throw new Error('usage: supervisor.js REPOSITORY DATA [--no-portal]');
 const folder = dataFolder(data);

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { ContainerSpec, capabilitiesOf, DrvsError, LINK_METHODS, LinkTicket } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
+import { preventExitDeadlock } from '@drvs/drvmm-core/host';
 import { createContainer } from '@drvs/dvos';
 import { openDirectLink } from '../channel/direct-link.js';
 import { EventBacklog } from '../channel/event-backlog.js';
@@ -175,4 +176,5 @@ try {
   say(`cannot start: ${(error as Error).message}`);
   process.exit(CONTAINER_EXIT.unusable);
 }
+preventExitDeadlock();
 await run(files);

@@ -1,4 +1,5 @@
-/** What the CLI, the agent and the API need of their host: locks between processes, programs that it lacks, and its trust store. */
+/** What the CLI, the agent and the API need of their host: locks, programs that it lacks, its trust store, and V8's settings. */
+export { collectGarbage, preventExitDeadlock, tuneGcForTransfers } from './garbage-collector.js';
 export { takeLock } from './lock.js';
 export {
   commandOf,

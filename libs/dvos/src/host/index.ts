@@ -10,7 +10,6 @@ export { enterContainerScope } from './cgroups/systemd-scope.js';
 export { cpuFlags, listedCpu } from './cpu.js';
 export { checkDrvmId } from './drvm-id.js';
 export { EnvironmentJobs } from './environments/environment-jobs.js';
-export { tuneGcForTransfers } from './garbage-collector.js';
 export type { Gpu, GpuFindings } from './gpu.js';
 export type { ImageBuilder } from './images/image-job.js';
 export { ImageJobs } from './images/image-jobs.js';

@@ -12,8 +12,8 @@ import {
   RpcHandler,
   TASK_UID,
 } from '@drvs/contracts';
+import { preventExitDeadlock, tuneGcForTransfers } from '@drvs/drvmm-core/host';
 import { parseParameters } from '../../driver/methods.js';
-import { tuneGcForTransfers } from '../../host/garbage-collector.js';
 import { readText } from '../../host/sysfs.js';
 import type { HostIds } from './acting-as.js';
 import { FileCalls } from './file-calls.js';
@@ -37,6 +37,7 @@ const usage = new HomeUsage(access, folder, () => limitGiB);
 const archives = new HomeArchives({ folder, owner: gid, firstUid, hasSiteAccounts, calls }, access, usage);
 const peer = peerOver(process);
 
+preventExitDeadlock();
 tuneGcForTransfers();
 process.setgroups!([]);
 // Tasks start with this umask.

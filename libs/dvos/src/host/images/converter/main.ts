@@ -2,8 +2,10 @@
  * The process that reads a user's archive. It gives up root first, and opens no file: the archive is its standard input,
  * and the agent has opened the spool and the output.
  */
+
 import { once } from 'node:events';
 import { DrvsError, type ErrorBody, type ImageFacts } from '@drvs/contracts';
+import { preventExitDeadlock } from '@drvs/drvmm-core/host';
 import { type Conversion, convert } from './convert.js';
 import type { Decompressor } from './decompress.js';
 
@@ -20,6 +22,7 @@ async function findProgram(name: Decompressor): Promise<string> {
   return paths.get(name)!;
 }
 
+preventExitDeadlock();
 process.on('disconnect', () => process.exit(1));
 const { uid, ...conversion } = await receive<ConverterRequest>();
 if (uid !== undefined) {
