@@ -28,7 +28,8 @@ export interface RetryPolicy {
 /**
  * Repeats idempotent work while it fails with a retryable error and there is time for the pause.
  * @param attempt gets the time that is left
- * @throws the last attempt's error, or the signal's reason
+ * @throws the last attempt's error, or the signal's reason. If that attempt ran out of time sooner than the previous one
+ * had failed, it says nothing about the cause, and the previous error is thrown.
  */
 export async function retry<T>(
   {
@@ -42,13 +43,19 @@ export async function retry<T>(
   attempt: (withinMs: number) => Promise<T>,
 ): Promise<T> {
   const endMs = clock.nowMs() + withinMs;
+  let previous: { thrown: unknown; tookMs: number } | undefined;
   for (let pause = pauseMs; ; pause = Math.min(2 * pause, maxPauseMs)) {
+    const begunMs = clock.nowMs();
     try {
-      return await attempt(Math.max(1, Math.ceil(endMs - clock.nowMs())));
+      return await attempt(Math.max(1, Math.ceil(endMs - begunMs)));
     } catch (thrown) {
       signal.throwIfAborted();
       const error = DrvsError.from(thrown);
-      if (!isRetryable(error) || pause >= endMs - clock.nowMs()) throw thrown;
+      if (!isRetryable(error)) throw thrown;
+      const nowMs = clock.nowMs();
+      if (nowMs >= endMs && previous && endMs - begunMs < previous.tookMs) throw previous.thrown;
+      if (pause >= endMs - nowMs) throw thrown;
+      previous = { thrown, tookMs: nowMs - begunMs };
       onRetry?.(error, pause);
       await clock.sleep(pause, signal).catch(() => signal.throwIfAborted());
     }
