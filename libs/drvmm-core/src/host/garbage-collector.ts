@@ -1,21 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-let collect: (() => void) | null = null;
-
-/**
- * A full collection, which takes some milliseconds. It frees the memory of ended WebAssembly guests, which V8 would
- * keep for as long as the heap itself is small.
- */
-export function collectGarbage(): void {
-  if (collect === null) {
-    // The flag is the whole process's, and stays: another thread may be between these two lines.
-    setFlagsFromString('--expose-gc');
-    collect = runInNewContext('gc') as () => void;
-  }
-  collect();
-}
-
 /** Otherwise Node 24 marks the whole heap after every 64 MiB of new buffers. Other versions may not know the flag. */
 export function tuneGcForTransfers(): void {
   if (process.versions.node.startsWith('24.'))
@@ -27,5 +12,8 @@ export function tuneGcForTransfers(): void {
  * waits for the main thread to run it, and only SIGKILL ends the process (nodejs/node#54918).
  */
 export function preventExitDeadlock(): void {
-  process.on('exit', collectGarbage);
+  process.on('exit', () => {
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc')();
+  });
 }

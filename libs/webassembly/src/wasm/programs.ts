@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError, msg } from '@drvs/contracts';
-import { collectGarbage } from '@drvs/drvmm-core/host';
 import type { Instrument } from '@drvs/dvos/driver';
 import { LOADER_VERSION } from '../loader/meta.js';
+import { collectGarbage } from './kernel/collect-garbage.js';
 import type { LoadingMemory } from './kernel/modules.js';
 
 /** Instrumented programs kept on disk; the longest unused go first. */

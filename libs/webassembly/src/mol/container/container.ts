@@ -1,6 +1,5 @@
 import { mkdirSync } from 'node:fs';
 import { type ContainerMethod, type ContainerSpec, DrvsError, msg, type RpcContext } from '@drvs/contracts';
-import { collectGarbage } from '@drvs/drvmm-core/host';
 import type { DrvmMethod, Params, Reply } from '@drvs/dvos/driver';
 import {
   type ContainerStatus,
@@ -10,6 +9,7 @@ import {
   type DvosContainer,
   guestMemoryBytes,
 } from '@drvs/dvos/driver';
+import { collectGarbage } from '../../wasm/kernel/collect-garbage.js';
 import { SUPERVISION } from '../servers/rs/rs.js';
 import { BYTES_PER_SECOND_OF_MBPS, ContainerParts, type MolContainerOptions, placeIn } from './parts.js';
 

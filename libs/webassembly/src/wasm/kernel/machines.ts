@@ -1,5 +1,5 @@
-import { collectGarbage } from '@drvs/drvmm-core/host';
 import { MAX_PAGES, withGuestMemory } from '../../loader/shared-memory.js';
+import { collectGarbage } from './collect-garbage.js';
 import { applyPart, memoryParts } from './machine-state.js';
 import { type CompiledModule, sharedModuleOf } from './modules.js';
 

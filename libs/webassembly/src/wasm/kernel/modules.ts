@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { collectGarbage } from '@drvs/drvmm-core/host';
 import { decompress, decompressSync } from '../../loader/compression.js';
 import { compileRestricted, limitCompilerThreads } from '../../loader/engine.js';
 import { type ModuleMeta, readMeta } from '../../loader/meta.js';
 import { withImportedMemory, withSharedMemory } from '../../loader/shared-memory.js';
 import { withWriteMarks } from '../../loader/write-marks.js';
+import { collectGarbage } from './collect-garbage.js';
 import { type CompilePlan, planCompilation } from './compile-plan.js';
 import type { Beginning } from './machines.js';
 

@@ -1,12 +1,12 @@
 // The program of a vCPU thread. It computes, reads clocks, and leaves all else to the kernel's thread. Every thread has
 // its own copy of what is imported here, so that must stay little: nothing of the monitor or of the contracts.
 import { receiveMessageOnPort, workerData } from 'node:worker_threads';
-import { collectGarbage } from '@drvs/drvmm-core/host';
 import { DRVS_MODULE, FUEL, MEMORY_GROW, SAFEPOINT, STACK_MEMORY } from '../../../loader/imports.js';
 import type { ModuleMeta } from '../../../loader/meta.js';
 import { PAGE_TABLE, withPageChecks } from '../../../loader/page-checks.js';
 import { PAGE_BYTES, withGuestMemory, withSharedMemory } from '../../../loader/shared-memory.js';
 import { type Clocks, isClock, readClock, setNanos } from '../../wasi/time.js';
+import { collectGarbage } from '../collect-garbage.js';
 import { threadCpuMs } from '../cpu-allowance.js';
 import { enterGuest, type GuestExports } from '../guest-exports.js';
 import { MUST_WAIT } from '../memory-waits.js';
