@@ -163,6 +163,7 @@ END`);
       expect(await play(2, '--limit node2', { ansible_become_password: 'wrong' })).toMatch(
         /cannot run programs as root on node2: Incorrect sudo password. Correct its .*ansible_become_password/,
       );
+      await site.head.sh('apt-get install -qq --no-install-recommends nftables');
       await site.head.sh(
         `nft 'add table inet closed; add chain inet closed input { type filter hook input priority 0; }; add rule inet closed input tcp dport 3003 drop'`,
       );
