@@ -179,10 +179,11 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
     test('the source restores a lock holder from its pre-copy when the target fails', async () => {
       const holder = await start('node1', 'python3 locker.py lockf holder reverted');
       await soon('it has the lock', async () => (await printed(holder)).includes('read'));
-      const runc = '/var/lib/drvs/programs/runc/bin/runc';
-      await site.nodes[1].sh(`mv ${runc} ${runc}.away`);
+      // The node has a packaged and a fetched copy, and uses the newer one.
+      const runc = '/usr/lib/drvs/programs/runc/bin/runc /var/lib/drvs/programs/runc/bin/runc';
+      await site.nodes[1].sh(`chmod a-x ${runc}`);
       const refusal = await drvs(`migrate lab ${holder} --to node2 --mode pre-copy`).catch((error) => error);
-      await site.nodes[1].sh(`mv ${runc}.away ${runc}`);
+      await site.nodes[1].sh(`chmod a+x ${runc}`);
       expect(refusal.stderr).toMatch(/cannot restore.*keeps running on node1/s);
       await touch('reverted/go');
       expect(await outputOf(holder)).toBe('locking\nread 0\n');
