@@ -179,8 +179,7 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
     test('the source restores a lock holder from its pre-copy when the target fails', async () => {
       const holder = await start('node1', 'python3 locker.py lockf holder reverted');
       await soon('it has the lock', async () => (await printed(holder)).includes('read'));
-      // The node has a packaged and a fetched copy, and uses the newer one.
-      const runc = '/usr/lib/drvs/programs/runc/bin/runc /var/lib/drvs/programs/runc/bin/runc';
+      const runc = '/usr/lib/drvs/programs/runc/bin/runc';
       await site.nodes[1].sh(`chmod a-x ${runc}`);
       const refusal = await drvs(`migrate lab ${holder} --to node2 --mode pre-copy`).catch((error) => error);
       await site.nodes[1].sh(`chmod a+x ${runc}`);
