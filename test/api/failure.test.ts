@@ -189,6 +189,7 @@ test('nodes stay up while a node is locked, a call to an agent hangs, or request
 
 test('other traffic stands in for heartbeats that are stuck behind it', async () => {
   const [agent] = agents;
+  await until('the first heartbeat is stored', async () => (await node()).used.memoryMiB === 512);
   agent.beat = () => agent.emit('transfer', {});
   const since = Date.now() + 1_500;
   await until('n1 is heard', async () => Date.parse((await node()).lastSeenAt) > since);
