@@ -5,6 +5,7 @@ import { DrvsError, type FileStat, MAX_HEADER_BYTES, msg } from '@drvs/contracts
 import type { Params } from '../../driver/methods.js';
 import { codeOf, type Directory, modeOf, readAt, systemError, unless, writeAt } from './directory.js';
 import { HOME, type HomeFolder, isTop, Lookup, OUTSIDE_HOME } from './lookup.js';
+import type { WriteBatch } from './piece-batches.js';
 
 export const MAX_READ_BYTES = 1_048_576;
 /** A listing is one response. */
@@ -40,6 +41,7 @@ export async function writeFile(
   home: HomeFolder,
   { path, offset, truncate, parents, mode, size, mustExist }: Params<'file.write'>,
   bytes: Uint8Array,
+  write: WriteBatch = (file) => writeAt(file, offset, bytes),
 ): Promise<{ size: number }> {
   requireRange(path, offset, bytes.length);
   await using found = await Lookup.of(home, path, 'write', { follow: true, parents });
@@ -49,7 +51,7 @@ export async function writeFile(
   await using inode = stats && (await directory.hold(name));
   await using file = await (inode?.open('write') ?? directory.createFile(name, mode));
   if (truncate) await file.truncate();
-  await writeAt(file, offset, bytes);
+  await write(file);
   if (size !== undefined) await file.truncate(size);
   return { size: (await file.stat()).size };
 }

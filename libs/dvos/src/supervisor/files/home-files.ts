@@ -8,6 +8,7 @@ import { actingAs, HostIds } from './acting-as.js';
 import { fileError } from './file-errors.js';
 import { list, makeDirectory, readFile, removeEntry, rename, stat, writeFile } from './file-operations.js';
 import { HomeFolder, Lookup } from './lookup.js';
+import { type WriteBatch, writeInBatch } from './piece-batches.js';
 import { PoolAccess } from './pool-access.js';
 import { removeTree } from './remove-tree.js';
 import { readTree, writeTree } from './tree-batches.js';
@@ -53,7 +54,15 @@ export function homeFileMethods(home: HomeFolder, access: PoolAccess, ids?: Host
 
   const done = (): Record<string, never> => ({});
   return {
-    'file.write': (params, { body }) => on(params.path, 'written', () => writeFile(home, params, body)),
+    'file.write'(params, { body }) {
+      const { path, offset, draftOf, mustExist, truncate, size } = params;
+      const open = (write?: WriteBatch): Promise<{ size: number }> =>
+        on(path, 'written', () => writeFile(home, params, body, write));
+      const continuesUpload = draftOf && mustExist && !truncate && size === undefined;
+      return continuesUpload
+        ? writeInBatch(`${home.folder} ${ids?.uid} ${path}`, offset, body, open)
+        : open();
+    },
     async 'file.read'(params) {
       const { bytes, ...result } = await on(params.path, 'read', () => readFile(home, params));
       return withBody(result, bytes);

@@ -10,9 +10,10 @@ import { rename, unlink } from 'node:fs/promises';
 import { capabilitiesOf, DrvsError, msg, SHARED_FOLDER, type UploadTarget } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { actingAs, type HostIds } from './acting-as.js';
-import { codeOf, type Directory, type Inode, modeOf, systemError, unless, writeAt } from './directory.js';
+import { codeOf, type Directory, type Inode, modeOf, systemError, unless } from './directory.js';
 import { type FileCalls, PARTLY_WRITTEN } from './file-calls.js';
 import { type HomeFolder, Lookup } from './lookup.js';
+import { writeInBatch } from './piece-batches.js';
 import type { PoolAccess } from './pool-access.js';
 
 const { uploadFolder } = capabilitiesOf('linux');
@@ -21,8 +22,6 @@ const DRAFT_MODE = 0o1600;
 
 /** The writes in place, by device and inode. Two at once would mix their bytes. */
 const overwrites = new KeyedQueue();
-/** By uid and draft: the pieces, by offset, that wait for the draft to be opened. They share one open and one turn. */
-const batches = new Map<string, { pieces: Map<number, Uint8Array>; written: Promise<{ size: number }> }>();
 
 export class PersonalUploads {
   constructor(
@@ -39,29 +38,22 @@ export class PersonalUploads {
     { offset, parents }: { offset: number; parents?: boolean },
     bytes: Uint8Array,
   ): Promise<{ size: number }> {
-    const key = `${this.ids.uid} ${draft}`;
-    const waiting = batches.get(key);
-    waiting?.pieces.set(offset, bytes);
-    if (waiting) return waiting.written;
-    const pieces = new Map([[offset, bytes]]);
-    const closeBatch = (): unknown => batches.get(key)?.pieces === pieces && batches.delete(key);
-    const written = this.turn(async () => {
-      await using held = new AsyncDisposableStack();
-      // Later pieces need the target only where it decides the draft's folder.
-      const found =
-        (offset === 0 || this.home.hasSiteAccounts) && held.use(await this.#find(target.path, parents));
-      if (found && offset === 0) await this.#holdTarget(held, found, target);
-      const folder = await (found ? this.#draftFolder(held, found) : this.#uploadFolder(held));
-      const isNew = offset === 0 && (await folder.stat(draft)) === null;
-      await using file = await (isNew
-        ? folder.createAsCaller(draft, DRAFT_MODE)
-        : held.use(await folder.hold(draft)).open('write'));
-      closeBatch();
-      for (const piece of pieces) await writeAt(file, ...piece);
-      return { size: (await file.stat()).size };
-    }).finally(closeBatch);
-    batches.set(key, { pieces, written });
-    return written;
+    return writeInBatch(`${this.ids.uid} ${draft}`, offset, bytes, (write) =>
+      this.turn(async () => {
+        await using held = new AsyncDisposableStack();
+        // Later pieces need the target only where it decides the draft's folder.
+        const found =
+          (offset === 0 || this.home.hasSiteAccounts) && held.use(await this.#find(target.path, parents));
+        if (found && offset === 0) await this.#holdTarget(held, found, target);
+        const folder = await (found ? this.#draftFolder(held, found) : this.#uploadFolder(held));
+        const isNew = offset === 0 && (await folder.stat(draft)) === null;
+        await using file = await (isNew
+          ? folder.createAsCaller(draft, DRAFT_MODE)
+          : held.use(await folder.hold(draft)).open('write'));
+        await write(file);
+        return { size: (await file.stat()).size };
+      }),
+    );
   }
 
   discard(draft: string, path: string): Promise<void> {

@@ -138,6 +138,43 @@ describe('the file API', () => {
     expect([fs.readdirSync(lab.home), fs.readdirSync(join(root, 'host'))]).toEqual([[], ['secret']]);
   });
 
+  describe('with pieces of uploads in progress at once', () => {
+    const draftOf = { path: '/home/target', mode: 0o644, modes: 'exact' };
+    const piece = (drvm, name, offset, text) =>
+      drvm.call('file.write', { path: `/home/${name}`, offset, mustExist: offset > 0, draftOf }, text);
+
+    test('writes each to its own DRVM, file and offset before it responds', async () => {
+      const uploads = [new Drvm(1), new Drvm(2)].flatMap((drvm) =>
+        ['a', 'b'].map((name) => ({ drvm, name, content: randomBytes(64) })),
+      );
+      await Promise.all(
+        uploads.map(async ({ drvm, name, content }) => {
+          await piece(drvm, name, 0, content.subarray(0, 8));
+          const send = async (offset, delayMs) => {
+            const bytes = content.subarray(offset, offset + 8);
+            await sleep(delayMs);
+            await piece(drvm, name, offset, bytes);
+            expect(fs.readFileSync(join(drvm.home, name)).subarray(offset, offset + 8)).toEqual(bytes);
+          };
+          await Promise.all([24, 8, 8, 56, 16, 48, 32, 40].map((offset, nth) => send(offset, nth >> 2)));
+        }),
+      );
+      for (const { drvm, name, content } of uploads)
+        expect(fs.readFileSync(join(drvm.home, name))).toEqual(content);
+    });
+
+    test('refuses all of them if the file was removed, and accepts a new upload', async () => {
+      const drvm = new Drvm();
+      await piece(drvm, 'a', 0, 'x');
+      drvm.sh('rm a');
+      const results = await Promise.allSettled([1, 2, 3].map((offset) => piece(drvm, 'a', offset, 'x')));
+      expect(results.map(({ reason }) => reason?.code)).toEqual(['NotFound', 'NotFound', 'NotFound']);
+      await piece(drvm, 'a', 0, 'y');
+      await piece(drvm, 'a', 1, 'z');
+      expect(drvm.sh('cat a')).toBe('yz');
+    });
+  });
+
   test('follows links as a task does, and reaches nothing outside /home', async () => {
     lab.sh(`mkdir d; echo ok > d/f; ln -s /home/d absolute; ln -s ../../../home/d/f relative; ln -s loop loop
       ln -s ${root}/host/secret host; ln -s ../state state; ln -s ../../../host up; mkfifo fifo`);
