@@ -1,6 +1,6 @@
 // `drvs backup` of a `linux` DRVM against restic alone on the same files, and the memory of both at a tenth of the size.
 // Then later backups of both, each after 1 % of the data has changed.
-// BENCH_BACKUP_MIB sets the size (1000), BENCH_ROUNDS the rounds (3). Needs root.
+// BENCH_BACKUP_MIB sets the size (1000). Needs root.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
 const MIB = Number(process.env.BENCH_BACKUP_MIB ?? 1_000);
-const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
+const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
 const SAMPLE_MS = 100;
 const LARGE_BYTES = Math.round(((MIB / 10) * 2 ** 20 - 200 * 8_192) / 20);
 const password = 'benchmark';
@@ -109,7 +109,7 @@ try {
   }
   const later = { ours: [], alone: [], percentRead: [] };
   await backUp();
-  for (let round = 0; round < Math.max(ROUNDS, 3); round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     await changeHundredth(round);
     later.ours.push(await secondsOf(backUp));
     later.alone.push(await secondsOf(() => restic('backup', files)));

@@ -16,6 +16,7 @@ const { GuestAgent } = await source('libs/dvos/src/vm/agent/guest-agent.ts');
 const { GuestFiles } = await source('libs/dvos/src/vm/agent/guest-files.ts');
 
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
+const MOVES_PER_ROUND = 7;
 const report = new Report();
 const stack = await startLinuxStack(2);
 const drvs = (line) => stack.json(...words(line));
@@ -73,13 +74,25 @@ async function booted(more) {
   return guest;
 }
 
-async function compare(row, own, other, rounds = ROUNDS) {
-  const [ours, peers] = [[], []];
+const peakMiBOn = (node) =>
+  /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${supervisorPidOf(stack, node, id)}/status`, 'utf8'))[1] / 1_024;
+
+/** With `peakAfter`, it also reports the larger peak of the two supervisors after each round. */
+async function compare({ peakAfter, ...row }, own, other, rounds = ROUNDS) {
+  const [ours, peers, peaks] = [[], [], []];
   for (let round = 0; round < rounds; round++) {
     ours.push(await own(round));
+    if (peakAfter) peaks.push(Math.max(peakMiBOn('node1'), peakMiBOn('node2')));
     peers.push(await other());
   }
   report.add({ unit: 's', peer: 'bare QEMU', ...row, ours, peers });
+  if (peakAfter)
+    report.add({
+      name: `a supervisor's peak memory after ${peakAfter}`,
+      unit: 'MiB',
+      ours: peaks,
+      wanted: { most: 120 },
+    });
   return { ours, peers };
 }
 
@@ -99,7 +112,7 @@ async function seconds(work) {
   return (performance.now() - begun) / 1_000;
 }
 
-async function comparePauses(sliceMiB, rounds) {
+async function comparePauses(sliceMiB, movesPerRound = 1) {
   // A lender gets a tenth, so each slice has at least one CPU.
   await drvs(`drvm resize lab nodes=+node2 cpu=10 memory=${2 * sliceMiB}Mi`);
   const [{ localMemoryMiB }] = await drvs('guest list lab');
@@ -107,7 +120,12 @@ async function comparePauses(sliceMiB, rounds) {
   let guest = await booted();
   await Promise.all([guest.run(script), stack.drvs('run', 'lab', 'sh', '-c', script)]);
   const { ours, peers } = await compare(
-    { name: `pause of a guest of ${localMemoryMiB} MiB`, unit: 'ms', wanted: { most: 1.5 } },
+    {
+      name: `pause of a guest of ${localMemoryMiB} MiB`,
+      unit: 'ms',
+      wanted: { most: 1.5 },
+      peakAfter: `moves of ${localMemoryMiB} MiB`,
+    },
     async (round) => (await drvs(`migrate lab 1 --to node${2 - (round % 2)}`)).pauseMs,
     async () => {
       const [{ qmp, stop }, uri] = [guest, `unix:${ram}/state${count}`];
@@ -121,23 +139,22 @@ async function comparePauses(sliceMiB, rounds) {
       await qmp.call('migrate', { uri });
       return eventually('it moves', async () => (await qmp.call('query-migrate')).downtime).finally(stop);
     },
-    rounds,
+    ROUNDS * movesPerRound,
   );
-  const longest = { ours: [Math.max(...ours)], peers: [Math.max(...peers)], wanted: { most: 2 } };
-  if (rounds) report.add({ name: `longest of ${rounds} pauses`, unit: 'ms', peer: 'bare QEMU', ...longest });
+  const longest = (pauses) =>
+    Array.from({ length: ROUNDS }, (_, nth) =>
+      Math.max(...pauses.slice(nth * movesPerRound, (nth + 1) * movesPerRound)),
+    );
+  if (movesPerRound > 1)
+    report.add({
+      name: `longest of ${movesPerRound} pauses`,
+      unit: 'ms',
+      ours: longest(ours),
+      peer: 'bare QEMU',
+      peers: longest(peers),
+      wanted: { most: 2 },
+    });
   await guest.stop();
-}
-
-function reportMemory(after) {
-  const peak = (node) =>
-    /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${supervisorPidOf(stack, node, id)}/status`, 'utf8'))[1] /
-    1_024;
-  report.add({
-    name: `supervisor's peak after ${after}`,
-    unit: 'MiB',
-    ours: [Math.max(peak('node1'), peak('node2'))],
-    wanted: { most: 120 },
-  });
 }
 
 async function compareAll() {
@@ -153,10 +170,9 @@ async function compareAll() {
       ),
     () => seconds(async () => (await booted()).stop()),
   );
-  await comparePauses(512, 20);
+  await comparePauses(512, MOVES_PER_ROUND);
   await create('--cpu 1 --memory 2444Mi --nodes node1');
   await comparePauses(2444);
-  reportMemory('moves');
 
   await create('--cpu 2 --memory 1024Mi --nodes node1,node2');
   const hot = timed(
@@ -170,17 +186,16 @@ async function compareAll() {
   );
   execFileSync(await program('qemu-img'), words(`create -q ${ram}/swap 318M`));
   await compareProgram(
-    { name: 'a scan of 240 MiB', peer: "swap in the host's RAM", wanted: { most: 1.5 } },
+    { name: 'a scan of 240 MiB', peer: "swap in the host's RAM", wanted: { most: 1.5 }, peakAfter: 'paging' },
     timed(fill('all', 240), pass('all', 240)),
     `-drive id=c,if=none,format=raw,file=${ram}/swap -device virtio-blk,drive=c,serial=drvs-memory-0`,
   );
-  reportMemory('paging');
 }
 
 try {
   for (const node of [1, 2]) await drvs(`node inventory node${node} set cpu.ratio=12`);
   await create('--cpu 1 --memory 512Mi --nodes node1');
-  if (process.argv.includes('--pauses-only')) await comparePauses(512, 20).then(() => reportMemory('moves'));
+  if (process.argv.includes('--pauses-only')) await comparePauses(512, MOVES_PER_ROUND);
   else await compareAll();
 } finally {
   for (const child of children) child.kill();
