@@ -224,7 +224,7 @@ try {
     await jobs.stopServing(nodeId);
     await queues.close();
     report.add({
-      name: 'a job for a node, added, done and its outcome read',
+      name: 'a queued job for a node, from its creation to its result',
       unit: 'jobs/s',
       ours: own,
       peer: 'bare BullMQ',

@@ -68,10 +68,10 @@ try {
       await page.getByRole('link', { name: 'node1', exact: true }).waitFor();
       await pause(SETTLE_MS);
       const tasks = await watch(page);
-      const name = `${nodes} nodes, ${drvms} DRVMs, all changing once a second`;
+      const name = `longest browser task in a map of ${nodes} nodes and ${drvms} DRVMs`;
       report.add({
         name,
-        unit: 'ms, longest task',
+        unit: 'ms',
         ours: [Math.max(0, ...tasks)],
         wanted: { most: longest },
       });

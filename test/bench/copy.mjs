@@ -35,12 +35,12 @@ try {
   for (let round = 0; round < ROUNDS; round++)
     await seconds(`mkdir tar${round}; drvs run lab /bin/mkdir /tar${round}`);
   await compare(
-    '3,000 files of 1 kB into a DRVM',
+    '`drvs cp -r` of 3,000 files of 1 kB into a DRVM',
     (round) => `drvs cp -r tree lab:/cp${round}`,
     (round) => `tar -cf - tree | drvs run lab -i /bin/tar -xf - -C /tar${round}`,
   );
   await compare(
-    '3,000 files of 1 kB out of a DRVM',
+    '`drvs cp -r` of 3,000 files of 1 kB out of a DRVM',
     (round) => `drvs cp -r lab:/cp${round} cp${round}`,
     (round) => `drvs run lab /bin/tar -cf - -C /tar${round} tree | tar -xf - -C tar${round}`,
   );

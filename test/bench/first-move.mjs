@@ -87,7 +87,7 @@ try {
     wanted: { most: 1.5 },
   });
   report.add({
-    name: "two new nodes, from their agents' start until they take linux DRVMs",
+    name: "two new nodes, from their agents' start until they take `linux` DRVMs",
     unit: 'ms',
     ours: all('joinMs'),
   });

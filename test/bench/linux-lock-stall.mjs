@@ -74,7 +74,7 @@ try {
       peers.push(await holder.takeLongestGap());
     }
     report.add({
-      name: `a colleague's stall, ${what}`,
+      name: `a colleague's stall while a task moves with a lock on ${what}`,
       unit: 'ms',
       ours,
       peer: `pause at ${MIB} MiB`,

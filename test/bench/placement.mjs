@@ -147,8 +147,8 @@ for (let round = -2; round < ROUNDS; round++) {
   peers.push(peer);
 }
 report.add({
-  name: 'single slice among 1,000 nodes',
-  unit: 'thousand placements/s',
+  name: 'placing single slices among 1,000 nodes',
+  unit: 'k/s',
   ours,
   peer: 'bare scan',
   peers,
@@ -225,7 +225,7 @@ const busy = filled(0.6);
 const idle = filled(0.1);
 const balance = timed(() => planBalance({ snapshot: busy, policy, seed: 1 }));
 report.add({
-  name: `balance of ${NODES} nodes, ${busy.slices.length} slices, ${balance.made.cost.moves} moves`,
+  name: `plan to balance ${NODES} nodes with ${busy.slices.length} slices`,
   unit: 'ms',
   ours: balance.times,
   wanted: { most: 2_000 },
@@ -245,7 +245,7 @@ const bound = Math.max(
   }),
 );
 report.add({
-  name: `consolidation of ${NODES} nodes`,
+  name: `plan to consolidate ${NODES} nodes`,
   unit: 'ms',
   ours: consolidation.times,
   wanted: { most: 10_000 },
@@ -276,7 +276,7 @@ const crowded = {
   ],
 };
 report.add({
-  name: 'drain of a node with 40 slices',
+  name: 'plan to drain a node with 40 slices',
   unit: 'ms',
   ours: timed(() => planDrain({ snapshot: crowded, policy, seed: 1 }, 'crowded')).times,
   wanted: { most: 1_000 },
@@ -317,7 +317,7 @@ for (const [name, once] of [
   report.add({ name: `${name} among 1,000 nodes, median`, unit: 'ms', ours: [median(times)] });
 }
 report.add({
-  name: 'memory of all of the above',
+  name: 'peak memory of these placements and plans',
   unit: 'MiB',
   ours: [process.resourceUsage().maxRSS / 1024],
   wanted: { most: 500 },

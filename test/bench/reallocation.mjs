@@ -55,13 +55,13 @@ try {
     );
   }
   report.add({
-    name: 'CPU from idle to needy, after the need shows',
+    name: 'lending CPU to a DRVM that becomes busy',
     unit: 's',
     ours: lent,
     wanted: { most: 5 },
   });
   report.add({
-    name: 'CPU back to its owner, after it wakes',
+    name: 'returning CPU to an owner that becomes busy',
     unit: 's',
     ours: returned,
     wanted: { most: 5 },

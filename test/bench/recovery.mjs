@@ -164,7 +164,7 @@ try {
   const seconds = [];
   for (let round = 0; round < ROUNDS; round++) seconds.push(await recover());
   report.add({
-    name: `${OPEN} open operations, ${UNDER_WAY} under way, taken up again from the start of the process`,
+    name: `resuming ${OPEN} operations after a crash, ${UNDER_WAY} of them running`,
     unit: 's',
     ours: seconds,
     wanted: { most: 5 },

@@ -57,8 +57,8 @@ try {
     wanted: { most: 10 },
   });
   report.add({
-    name: 'processes that run on elsewhere',
-    unit: 'of 100',
+    name: 'processes that still run after that drain',
+    unit: 'processes',
     ours: kept,
     wanted: { least: PROCESSES },
   });
