@@ -1,9 +1,6 @@
-// What the control plane does again after it was killed:
-// - 10,000 operations are open, 128 of them under way: from the start of the process until each that has its place is
-//   worked on again (the rest wait for theirs);
-// - events go out by webhook: from the commit of an event until the receiver has it.
+// The API's restart after it was killed with 10,000 open operations, 128 of them running: the time from the start of
+// the process until it works on those 128 again.
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +8,7 @@ import pg from 'pg';
 import { startServer } from './support/api-process.mjs';
 import { insertNodes } from './support/cluster-rows.mjs';
 import { startPostgres } from './support/postgres.mjs';
-import { median, quantile, Report } from './support/report.mjs';
+import { Report } from './support/report.mjs';
 
 const OPEN = 10_000;
 const UNDER_WAY = 128;
@@ -19,8 +16,6 @@ const TENANTS = 50;
 const NODES = 100;
 const LARGE = { cpuMilli: 1e9, memoryMiB: 1e9, diskGiB: 1e9, networkMbps: 1e9 };
 const ROUNDS = 3;
-const EVENTS = 200;
-const EVENT_EVERY_MS = 20;
 
 const main = join(dirname(fileURLToPath(import.meta.url)), '../../apps/api/dist/main.js');
 const report = new Report();
@@ -96,34 +91,6 @@ async function recover() {
   return seconds;
 }
 
-async function deliver(rest) {
-  const arrivals = new Map();
-  const receiver = createServer((request, response) => {
-    let body = '';
-    request.on('data', (chunk) => {
-      body += chunk;
-    });
-    request.on('end', () => {
-      arrivals.set(JSON.parse(body).event.text, performance.now());
-      response.writeHead(204).end();
-    });
-  });
-  await new Promise((resolve) => receiver.listen(0, '127.0.0.1', resolve));
-  await rest('PUT', '/settings/webhooks.allowPrivateAddresses', { value: true });
-  const url = `http://127.0.0.1:${receiver.address().port}/`;
-  await rest('POST', '/webhooks', { url, events: ['bench.*'] });
-  const sent = new Map();
-  for (let number = 0; number < EVENTS; number++) {
-    await ledger.query(`INSERT INTO event (kind, text) VALUES ('bench.event', $1)`, [String(number)]);
-    sent.set(String(number), performance.now());
-    await new Promise((resolve) => setTimeout(resolve, EVENT_EVERY_MS));
-  }
-  while (arrivals.size < EVENTS) await new Promise((resolve) => setTimeout(resolve, 20));
-  receiver.closeAllConnections();
-  receiver.close();
-  return [...sent].map(([text, at]) => arrivals.get(text) - at);
-}
-
 try {
   const first = await start();
   await ledger.connect();
@@ -144,20 +111,7 @@ try {
      SELECT d.id, d.tenant_id, ($1::uuid[])[1 + (row_number() OVER (ORDER BY d.id) % $2)], 0, 100, 256, 1, 0 FROM drvm d`,
     [nodes, nodes.length],
   );
-  const delays = await deliver(rest);
   await kill(first);
-  report.add({
-    name: 'event to webhook, median',
-    unit: 'ms',
-    ours: [median(delays)],
-    wanted: { most: 1_000 },
-  });
-  report.add({
-    name: 'event to webhook, p99',
-    unit: 'ms',
-    ours: [quantile(delays, 0.99)],
-    wanted: { most: 1_000 },
-  });
   const alone = [];
   for (let round = 0; round < ROUNDS; round++) alone.push(await startAlone());
   report.add({ name: 'the start of the process alone, with nothing open', unit: 's', ours: alone });

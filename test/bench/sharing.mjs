@@ -114,7 +114,7 @@ try {
         ours.push(times[0]);
         peers.push(times[1]);
       }
-      const name = `GET ${path} among 10,000 private DRVMs by ${who}, ${length} items`;
+      const name = `\`GET ${path}\` by ${who}, ${length} items`;
       report.add({ name, unit: 'ms', ours, peer: 'without owners', peers, wanted: { most: 1.3 } });
     }
   }

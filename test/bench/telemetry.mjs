@@ -59,7 +59,7 @@ try {
     cores.push((cpuSeconds(api.pid) - before) / ((performance.now() - begun) / 1000));
   }
   report.add({
-    name: `heartbeats of ${NODES} nodes, one a second`,
+    name: `API's CPU for ${NODES} heartbeats a second`,
     unit: 'cores',
     ours: cores,
     wanted: { most: 0.5 },
@@ -68,7 +68,7 @@ try {
     `SELECT extract(epoch FROM now() - min(last_seen_at))::float8 AS seconds FROM node`,
   );
   report.add({
-    name: 'the node heard of longest ago',
+    name: 'age of the oldest stored heartbeat at that rate',
     unit: 's',
     ours: [late[0].seconds],
     wanted: { most: 3 },

@@ -65,7 +65,7 @@ async function compareCopies() {
     usedMiB.push(Number.parseInt(await sh('du -sk --exclude default.qcow2 data/pool'), 10) / 1_024);
   }
   report.add({
-    name: 'disk of 30 copies',
+    name: 'pool with 30 copies of a guest before their first boot',
     unit: 'MiB',
     peer: 'one copy',
     ours: [usedMiB[29]],

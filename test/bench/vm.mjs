@@ -180,7 +180,7 @@ async function compareAll() {
     `for $n (1 .. 40) { ${pass('hot', 80)} }`,
   );
   await compareProgram(
-    { name: '80 MiB in use beside 160 cold', peer: 'all local', wanted: { most: 1.15 } },
+    { name: '80 MiB in use beside 160 MiB of cold memory', peer: 'all local', wanted: { most: 1.15 } },
     hot,
     '-m 1024',
   );
