@@ -46,10 +46,20 @@ async function simulate(nodes) {
 async function measureMembership(report) {
   const [few, many] = [await simulate(100), await simulate(1_000)];
   const name = '1,000 simulated nodes';
-  report.add({ name: `${name}: a death known to all`, unit: 's', ours: many.seconds, wanted: { most: 15 } });
-  report.add({ name: `${name}: false deaths`, unit: '', ours: [many.falseDeaths], wanted: { most: 0 } });
   report.add({
-    name: `${name}: frames of one`,
+    name: `${name}: until all know of a failure`,
+    unit: 's',
+    ours: many.seconds,
+    wanted: { most: 15 },
+  });
+  report.add({
+    name: `${name}: false reports of a failure`,
+    unit: '',
+    ours: [many.falseDeaths],
+    wanted: { most: 0 },
+  });
+  report.add({
+    name: `${name}: frames that each sends`,
     unit: '/s',
     ours: many.frames,
     peer: '100 nodes',
@@ -87,7 +97,7 @@ async function measureSensing(report) {
     if (round >= 0) ours.push(((cpuMsOf(one.agentPid) - before) / SAMPLE_MS) * 100);
   }
   report.add({
-    name: 'an agent that senses, gossips and reports',
+    name: 'idle CPU of an agent',
     unit: '% of a core',
     ours,
     wanted: { most: 1 },

@@ -75,8 +75,8 @@ async function compareStart(user, drvs) {
       ours.push(await millisecondsOf(() => user.run([node, drvs, 'ps', 'aula'])));
       peers.push(await millisecondsOf(() => user.run([node, script, url, token])));
     }
-    const name = `drvs ps, Node.js ${(await user.run([node, '--version'])).trim()}`;
-    report.add({ name, unit: 'ms', ours, peer: 'bare script', peers, wanted: { most: 3 } });
+    const name = `\`drvs ps\` under Node ${Number.parseInt(await user.run([node, '-p', 'process.versions.node']), 10)}`;
+    report.add({ name, unit: 'ms', ours, peer: 'a bare script', peers, wanted: { most: 3 } });
   }
 }
 
@@ -92,7 +92,7 @@ const fromTarball = await timeToHealthy(
   async (user, drvs) => {
     const own = await user.megabytesIn(join(user.home, 'lib'));
     const fetched = await user.megabytesIn(join(user.home, '.local/share/drvs/programs'));
-    report.add({ name: 'installed package', unit: 'MB', ours: [own], wanted: { most: 400 } });
+    report.add({ name: 'installed size', unit: 'MB', ours: [own], wanted: { most: 400 } });
     report.add({ name: 'Node.js, PostgreSQL and restic, fetched by `up`', unit: 'MB', ours: [fetched] });
     await compareStart(user, drvs);
   },
@@ -116,6 +116,6 @@ report.add({
   name: 'from the tarball to a healthy stack',
   unit: 's',
   ours: [fromTarball],
-  ...(fromClone && { peer: 'clone', peers: [fromClone], wanted: { most: 0.25 } }),
+  ...(fromClone && { peer: 'a clone', peers: [fromClone], wanted: { most: 0.25 } }),
 });
 report.end();

@@ -58,7 +58,7 @@ try {
     peers.push(times[1]);
   }
   report.add({
-    name: "a year's usage page",
+    name: "a year's usage page with 1,000,000 jobs",
     unit: 'ms',
     ours,
     peer: 'a tenth of the jobs',

@@ -60,7 +60,7 @@ try {
       peers.push(rates[1]);
     }
     report.add({
-      name: `${name}, with replicas`,
+      name: `\`${name}\` with replicas`,
       unit: 'MiB/s',
       ours,
       peer: 'without',
