@@ -67,7 +67,8 @@ export async function startSite(resources: AsyncDisposableStack, { system, varia
     await node.sh(`${line.replace(new URL(api.url).host, API_IN_GUEST)} --pool /mnt/pool`);
     const { probation } = await soon(`${node.name} is checked`, async () => {
       const view = await rest('GET', `nodes/${node.name}`);
-      return view.state === 'up' && view.probation !== 'pending' && view;
+      if (view.state === 'up' && view.probation !== 'pending') return view;
+      throw new Error(`it is ${view.state}, last seen at ${view.lastSeenAt}; its check is ${view.probation}`);
     });
     // Emulation can fail the burn-in check's limit on the clock.
     if (probation === 'failed') await drvs('node', 'accept', node.name);
