@@ -21,7 +21,7 @@ test('a folder passes to the next release, and between the patches of one', () =
 
 test.each([
   ['0.3.9', 'this agent is the older 0.3.9'],
-  ['0.6.0', "this agent's 0.6.0 skips a release"],
+  ['0.7.0', "this agent's 0.7.0 skips a release"],
 ])('an agent of %s leaves a folder of 0.4.0 as it is', (version, message) => {
   claimForVersion(folder, '0.4.0');
   expect(() => claimForVersion(folder, version)).toThrow(message);

@@ -15,11 +15,11 @@ test.each([
 
 test.each([
   ['0.1.0', '0.2.0', true],
-  ['0.1.0', '0.5.4', true],
+  ['0.1.0', '0.6.4', true],
   ['0.2.0', '0.3.0', true],
   ['0.3.1', '0.3.0', true],
   ['0.3.0', '0.2.0', false],
-  ['0.4.0', '0.6.0', false],
+  ['0.4.0', '0.7.0', false],
   ['latest', '0.3.0', false],
 ])('%s can be upgraded to %s: %s', (from, to, expected) => {
   expect(canUpgrade(from, to)).toBe(expected);

@@ -10,7 +10,7 @@ export const AGENT_VERSION_HEADER = 'x-drvs-agent-version';
 const SAME_PROCESS_FORMAT_SINCE = '0.2.0';
 
 /** This release and earlier ones are upgraded to from any release before them. Raise it when test/compatibility shows that. */
-const DIRECT_UPGRADES_UNTIL = '0.5.0';
+const DIRECT_UPGRADES_UNTIL = '0.6.0';
 
 const VERSION = /^(\d{1,6})\.(\d{1,6})\.(\d{1,6})([-+][\w.+-]{1,40})?$/;
 

@@ -247,7 +247,7 @@ export const uname = new Command("uname", "[-amnrs]", "tells what system this is
   const all = given.has("a");
   if (all || given.has("s") || given.keys.length == 0) parts.push("DVOS");
   if (all || given.has("n")) parts.push(dvos.nodeName());
-  if (all || given.has("r")) parts.push("0.5.0");
+  if (all || given.has("r")) parts.push("0.6.0");
   if (all || given.has("m")) parts.push("wasm32");
   out.line(parts.join(" "));
   return 0;
