@@ -169,7 +169,8 @@ export const BackupView = z.object({
   jobs: Count.optional().meta({
     description: 'Number of unfinished batch jobs, if the backup contains the queue',
   }),
-  isScheduled: z.boolean().meta({ description: 'Retention removes only scheduled backups' }),
+  isScheduled: z.boolean().meta({ description: 'Removed by the retention of the schedule' }),
+  keptUntil: z.iso.datetime().optional().meta({ description: 'Kept until this time, and then removed' }),
   isForeign: z.boolean().meta({ description: 'Made by another cluster' }),
   state: z.enum(['unverified', 'verified', 'damaged']),
   verifiedAt: z.iso.datetime().nullable(),

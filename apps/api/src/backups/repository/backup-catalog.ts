@@ -38,7 +38,7 @@ export function backupViewOf({
   verifiedAt,
   damage,
 }: Backup): BackupView {
-  const { createdAt, files, bytes, isScheduled, snapshot, incremental } = Manifest.parse(manifest);
+  const { createdAt, files, bytes, isScheduled, keptUntil, snapshot, incremental } = Manifest.parse(manifest);
   return {
     id,
     kind: drvmId === null ? 'control-plane' : 'drvm',
@@ -51,6 +51,7 @@ export function backupViewOf({
     readBytes: incremental?.readBytes,
     jobs: incremental?.jobs,
     isScheduled,
+    keptUntil,
     isForeign,
     state: damage !== null ? 'damaged' : verifiedAt === null ? 'unverified' : 'verified',
     verifiedAt: verifiedAt?.toISOString() ?? null,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { expiredBackups } from './retention.js';
+import { expiredBackups, lapsedBackups } from './retention.js';
 
 const LEAST = { timeZone: 'UTC', keepLast: 1, keepDaily: 0, keepWeekly: 0, keepMonthly: 0 };
 const at = (time: string, more = {}) => ({
@@ -30,6 +30,19 @@ describe('Retention', () => {
       '2026-03-10',
       '2026-03-11',
     ]);
+  });
+
+  it('removes a backup that is kept for a time only after that time', () => {
+    const keptUntil = '2026-06-01T00:00:00.000Z';
+    const backups = [
+      at('2026-05-01', { isScheduled: false, keptUntil }),
+      at('2026-05-02', { isScheduled: false, keptUntil, isForeign: true }),
+      at('2026-05-03', { isScheduled: false }),
+      at('2026-05-04'),
+    ];
+    expect(expiredBackups(backups, LEAST)).toEqual([]);
+    expect(lapsedBackups(backups, new Date('2026-05-31T23:59Z'))).toEqual([]);
+    expect(lapsedBackups(backups, new Date(keptUntil))).toEqual(['2026-05-01']);
   });
 
   it('counts days in the time zone of the schedule', () => {

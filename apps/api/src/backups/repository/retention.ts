@@ -30,6 +30,16 @@ export function expiredBackups(backups: readonly Candidate[], policy: Policy): s
   });
 }
 
+/** The ids of this cluster's backups that were kept for a time, which has passed. */
+export function lapsedBackups(
+  backups: readonly Pick<BackupView, 'id' | 'isForeign' | 'keptUntil'>[],
+  now: Date,
+): string[] {
+  return backups
+    .filter(({ isForeign, keptUntil }) => !isForeign && keptUntil !== undefined && new Date(keptUntil) <= now)
+    .map(({ id }) => id);
+}
+
 function keptOf(newestFirst: readonly Candidate[], policy: Policy): Set<Candidate> {
   // This locale writes YYYY-MM-DD.
   const dates = new Intl.DateTimeFormat('sv-SE', { timeZone: policy.timeZone });

@@ -55,6 +55,8 @@ export const Manifest = z.object({
   clusterId: z.uuid(),
   createdAt: z.iso.datetime(),
   isScheduled: z.boolean(),
+  /** Retention removes the backup after this time, and not before. */
+  keptUntil: z.iso.datetime().optional(),
   /** The restic snapshot of the archive, or of the index. */
   snapshot: SnapshotId,
   files: z.int().min(0),
@@ -100,7 +102,7 @@ export const Manifest = z.object({
 export type Manifest = z.infer<typeof Manifest>;
 
 /** What is known of a backup before it is written. */
-export type About = Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'drvm'>;
+export type About = Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'keptUntil' | 'drvm'>;
 
 export const volumesOf = ({ incremental }: Manifest): Volume[] => incremental?.volumes ?? [];
 

@@ -20,7 +20,7 @@ import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { exportControlPlane } from '../control-plane/control-plane.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
-import { expiredBackups } from '../repository/retention.js';
+import { expiredBackups, lapsedBackups } from '../repository/retention.js';
 import { type ArchiveSource, type Manifest, writeBackup } from '../repository/stored-backup.js';
 import { BackupStep } from './backup-step.js';
 import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } from './backup-steps.js';
@@ -112,7 +112,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const { backupId: id, work, signal } = step;
     const restic = await this.catalog.openForWriting(signal);
     const { clusterId } = await this.catalog.state();
-    const about = { id, clusterId, isScheduled: work.isScheduled === true };
+    const about = { id, clusterId, isScheduled: work.isScheduled === true, keptUntil: work.keptUntil };
     const write = (drvm: Manifest['drvm']) => async (source: ArchiveSource) => {
       await this.catalog.add([await writeBackup(restic, { ...about, drvm }, source, step.storeProgress())]);
     };
@@ -189,7 +189,10 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       });
     const removed = await this.catalog.remove(await this.catalog.repository(signal), (backups) => {
       if (work.backup !== undefined) return [work.backup];
-      return policy === null ? [] : expiredBackups(backups, policy).filter(isFree);
+      return [
+        ...(policy ? expiredBackups(backups, policy) : []),
+        ...lapsedBackups(backups, new Date()),
+      ].filter(isFree);
     });
     return { result: { removed } };
   }

@@ -11,6 +11,8 @@ export const BackupWork = z.object({
   backup: z.uuid().optional(),
   isControlPlane: z.boolean().optional(),
   isScheduled: z.boolean().optional(),
+  /** The new backup is kept until this time, and then removed. */
+  keptUntil: z.iso.datetime().optional(),
   verify: z.boolean().optional(),
   ifLost: z.boolean().optional(),
   ifNewest: z.boolean().optional(),
