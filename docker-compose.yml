@@ -71,7 +71,7 @@ services:
       DRVS_TRUST_PROXY: ${DRVS_TRUST_PROXY:-false}
       # Such as /drvs, when that proxy shows it below a path; the images are built for it.
       DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
-      DRVS_TLS: ${DRVS_TLS:-}
+      DRVS_TLS: ${DRVS_TLS:-on}
       DRVS_SSH_PORT: ${DRVS_SSH_PORT:-2222}
       DRVS_GATEWAY: process
       DRVS_GATEWAY_PORT: ${DRVS_GATEWAY_PORT:-3002}
@@ -83,9 +83,10 @@ services:
       DRVS_TLS_KEY: ${DRVS_TLS_KEY:-}
       # The portal reaches the API by plain HTTP.
       DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
+    # IPv4 only: Docker relays IPv6 clients from an address of that subnet, so they could use plain HTTP.
     ports:
-      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_PORT:-3000}:3000"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_LINK_PORT:-3004}:${DRVS_LINK_PORT:-3004}"
+      - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_PORT:-3000}:3000"
+      - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_LINK_PORT:-3004}:${DRVS_LINK_PORT:-3004}"
     volumes:
       - api:/data
       # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.
@@ -117,9 +118,9 @@ services:
       MALLOC_MMAP_THRESHOLD_: "4000000"
       MALLOC_TRIM_THRESHOLD_: "64000000"
     ports:
-      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_GATEWAY_PORT:-3002}:${DRVS_GATEWAY_PORT:-3002}"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN:-}:}${DRVS_GATEWAY_LINK_PORT:-3003}:${DRVS_GATEWAY_LINK_PORT:-3003}"
+      - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
+      - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_GATEWAY_PORT:-3002}:${DRVS_GATEWAY_PORT:-3002}"
+      - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_GATEWAY_LINK_PORT:-3003}:${DRVS_GATEWAY_LINK_PORT:-3003}"
     volumes:
       - api:/data:ro
 

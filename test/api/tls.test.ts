@@ -204,6 +204,14 @@ describe('the port', () => {
     expect(await health(https(own), { ca: authority.certificate })).toBe(200);
   });
 
+  test('has TLS by default on every address but loopback', () => {
+    const hasTls = (settings) =>
+      readConfig({ DATABASE_URL: 'postgresql://db/drvs', ...settings }).tls !== null;
+    const hosts = [undefined, 'localhost', '::1', '0.0.0.0', '::', '192.0.2.1', 'drvs.example.org'];
+    expect(hosts.filter((HOST) => hasTls({ HOST }))).toEqual(hosts.slice(3));
+    expect(hasTls({ HOST: '0.0.0.0', DRVS_TLS: 'off' })).toBe(false);
+  });
+
   test('takes plain HTTP only from this machine and from the listed networks', () => {
     const mayBePlain = plainPolicy(['192.0.2.0/28', '2001:db8:1::/48']);
     const allowed = ['127.0.0.1', '::1', '198.51.100.1', '192.0.2.15', '::ffff:192.0.2.1', '2001:db8:1::9'];

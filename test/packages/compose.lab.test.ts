@@ -89,7 +89,7 @@ describeAsRoot('Docker Compose', () => {
         writeFileSync(host.path('/etc/hosts'), `127.0.0.1 localhost\n${SERVER} ${NAME}\n`);
       }
       await server.sh(
-        `printf 'POSTGRES_PASSWORD=%s\\nDRVS_TLS=on\\nDRVS_TLS_NAMES=${NAME}\\n' "$(openssl rand -hex 24)" > .env`,
+        `printf 'POSTGRES_PASSWORD=%s\\nDRVS_TLS_NAMES=${NAME}\\n' "$(openssl rand -hex 24)" > .env`,
       );
       addSettings(server, {
         DRVS_NODE_IMAGE: await server.importImage(await nodeImage()),

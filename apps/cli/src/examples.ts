@@ -8,7 +8,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   up: [
     'drvs up --nodes 6 --port 8080 --detach',
     'drvs up --data /srv/drvs --no-demo',
-    'drvs up --listen 0.0.0.0 --tls',
+    'drvs up --listen 0.0.0.0',
   ],
   down: ['drvs down --purge --yes'],
   apply: ['drvs apply -f cluster.yaml --dry-run', 'drvs apply -f cluster.yaml --prune'],

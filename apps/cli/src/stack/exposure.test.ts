@@ -22,8 +22,17 @@ test('the API gets them as its settings, and DRVS_LISTEN still works', () => {
   });
   expect(exposureVariables(undefined, { DRVS_LISTEN: '0.0.0.0' })).toEqual({
     HOST: '0.0.0.0',
+    DRVS_TLS: 'on',
     DRVS_SSH_PORT: '2222',
   });
   expect(publicUrlOf(undefined, 3000, {})).toBeNull();
   expect(publicUrlOf({ tls: true }, 3000, {})).toBe('https://localhost:3000');
+});
+
+test('a stack that serves other machines has TLS, unless --no-tls was given for that address', () => {
+  const urlAfter = (kept, given) => publicUrlOf(changedExposure(kept, given), 3000, {});
+  expect(urlAfter(undefined, { listen: '0.0.0.0' })).toMatch(/^https:/);
+  expect(urlAfter({ tls: false }, { listen: '0.0.0.0' })).toMatch(/^https:/);
+  expect(urlAfter({ listen: '::', tls: false }, { listen: '::' })).toMatch(/^http:/);
+  expect(urlAfter({ listen: '::' }, { listen: '127.0.0.1' })).toBeNull();
 });

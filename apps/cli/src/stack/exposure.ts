@@ -25,12 +25,20 @@ export function changedExposure(kept: Exposure | undefined, given: Exposure): Ex
   if ((tlsCert ?? tlsKey) !== undefined)
     throw usage('--tls-cert and --tls-key need each other, and not --no-tls');
   if (tls !== undefined) return { listen, tls };
-  return listen === undefined ? kept : { ...kept, listen };
+  if (listen === kept?.listen) return kept;
+  // `--no-tls` holds only for the address that it was given with.
+  return kept?.tls ? { ...kept, listen } : { listen };
 }
 
+const hostOf = (exposure: Exposure | undefined, env: Environment): string =>
+  env.DRVS_LISTEN || exposure?.listen || '127.0.0.1';
+
+const hasTls = (exposure: Exposure | undefined, env: Environment): boolean =>
+  exposure?.tls ?? !isLoopback(hostOf(exposure, env));
+
 export const exposureVariables = (exposure: Exposure | undefined, env: Environment) => ({
-  HOST: env.DRVS_LISTEN || exposure?.listen || '127.0.0.1',
-  DRVS_TLS: exposure?.tls ? 'on' : undefined,
+  HOST: hostOf(exposure, env),
+  DRVS_TLS: hasTls(exposure, env) ? 'on' : 'off',
   DRVS_TLS_CERT: exposure?.tlsCert,
   DRVS_TLS_KEY: exposure?.tlsKey,
   DRVS_SSH_PORT: env.DRVS_SSH_PORT || '2222',
@@ -41,7 +49,7 @@ export const exposureVariables = (exposure: Exposure | undefined, env: Environme
 
 /** Null while it serves only plain HTTP on loopback. */
 export function publicUrlOf(exposure: Exposure | undefined, port: number, env: Environment): string | null {
-  const isLocal = isLoopback(exposureVariables(exposure, env).HOST);
+  const isLocal = isLoopback(hostOf(exposure, env));
   if (isLocal && !exposure?.tls) return null;
-  return `${exposure?.tls ? 'https' : 'http'}://${isLocal ? 'localhost' : hostname()}:${port}`;
+  return `${hasTls(exposure, env) ? 'https' : 'http'}://${isLocal ? 'localhost' : hostname()}:${port}`;
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, isLoopback } from '@drvs/contracts';
 import { SettingsError, SettingsFile } from '@drvs/input';
 import { z } from 'zod';
 import { ApplicationsUrl } from './applications-url.js';
@@ -38,7 +38,7 @@ const Environment = z.object({
   DRVS_GATEWAY_LINK_PORT: port.default(0),
   /** The origins of applications. Without it they work only in a browser on the API's own machine. */
   DRVS_APPLICATIONS_URL: ApplicationsUrl.optional(),
-  /** `on` serves HTTPS with a certificate of the cluster's own authority. */
+  /** `on` serves HTTPS with a certificate of the cluster's own authority. It is the default unless HOST is loopback. */
   DRVS_TLS: z.enum(['on', 'off']).optional(),
   /** The site's certificate, followed by its chain, and its key: PEM files. They turn TLS on. */
   DRVS_TLS_CERT: z.string().optional(),
@@ -200,7 +200,8 @@ function configOf(env: z.infer<typeof Environment>): Config {
 }
 
 function tlsOf(env: z.infer<typeof Environment>): TlsConfig | null {
-  const { DRVS_TLS: mode, DRVS_TLS_CERT: certificateFile, DRVS_TLS_KEY: keyFile } = env;
+  const { DRVS_TLS_CERT: certificateFile, DRVS_TLS_KEY: keyFile } = env;
+  const mode = env.DRVS_TLS ?? (isLoopback(env.HOST) ? 'off' : 'on');
   const site = certificateFile && keyFile ? { certificateFile, keyFile } : null;
   if (site === null && mode !== 'on') return null;
   return { site, names: env.DRVS_TLS_NAMES, plainFrom: env.DRVS_PLAIN_HTTP_FROM };
