@@ -85,11 +85,11 @@ describeWith('restic')('Backups', () => {
       await putFile(stack, 'aula', '/home/later', 'written after the backup');
       const later = await describeFiles(stack, 'aula');
       await stack.rest('POST', 'drvms/aula/snapshots', { name: 'lunes 1' });
-      await stack.json(...words('backup restore aula'));
+      await stack.json(...words('backup restore aula --yes'));
       expect(await describeFiles(stack, 'aula')).toEqual(files);
-      await stack.json(...words('drvm restore aula'), 'lunes 1');
+      await stack.json(...words('drvm restore --yes aula'), 'lunes 1');
       expect(await describeFiles(stack, 'aula')).toEqual(later);
-      await stack.json(...words('drvm delete-snapshot aula'), 'lunes 1');
+      await stack.json(...words('drvm delete-snapshot --yes aula'), 'lunes 1');
       expect(await stack.list('drvms/aula/snapshots')).toEqual([]);
     },
     SLOW_MS,

@@ -93,7 +93,7 @@ describeAsRoot('A linux DRVM on three nodes', () => {
       existsSync(`${home}/printed`),
     );
     await until('node1 is down', async () => (await stack.rest('GET', 'nodes/node1')).body.state === 'down');
-    await stack.json('node', 'fence', 'node1');
+    await stack.json('node', 'fence', 'node1', '--yes');
 
     expect(await exitOf(own.pid)).toMatchObject({ reason: expect.stringContaining('node lost') });
     expect(await primaryNode()).not.toBe('node1');

@@ -225,7 +225,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     await writeFile(changed, 'changed');
     expect((await stack.drvsProcess('cp', changed, 'aula:/home/notes.txt')).code).toBe(0);
     expect(await stack.json('drvm', 'snapshots', 'aula')).toEqual([{ name: 'before' }]);
-    expect((await stack.drvsProcess('drvm', 'restore', 'aula', 'after')).stderr).toMatch(
+    expect((await stack.drvsProcess('drvm', 'restore', 'aula', 'after', '--yes')).stderr).toMatch(
       /has no snapshot after/,
     );
     expect((await stack.drvsProcess('drvm', 'restore', 'aula', 'before', '--yes')).code).toBe(0);

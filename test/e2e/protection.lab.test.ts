@@ -306,7 +306,7 @@ describe('a replicated DRVM', () => {
           async () => (await stack.rest<NodeView>('GET', `nodes/${primary}`)).body.state === 'down',
         );
         expect((await show('lab')).protection).toMatchObject({ isProtected: false });
-        await drvs(`node fence ${primary} --confirmed`);
+        await drvs(`node fence ${primary} --confirmed --yes`);
         await drvs(`plan evacuate ${primary} --apply`);
         expect(await show('lab')).toMatchObject({ state: 'stopped', protection: { isProtected: true } });
         await drvs('drvm start lab');

@@ -422,7 +422,7 @@ test(
       '1 file in /home: delivered to 2 of 2 DRVMs',
     ]);
 
-    expect(await output('cd course; drvs course end redes > /dev/null')).toBe('');
+    expect(await output('cd course; drvs course end redes --yes > /dev/null')).toBe('');
     expect(await output('cd course; drvs course collect redes /home/tp1')).toMatch(
       /^USER.*\nluis@example.edu +Luis Paz +untouched +-\n\nredes.zip: complete for 2 of 2 people$/,
     );

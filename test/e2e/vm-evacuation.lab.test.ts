@@ -21,7 +21,7 @@ describeOnNodes('A guest that boots slowly, and has no other slice,', 2, () => {
 
     process.kill((await stack.parts()).find(({ name }) => name === 'node1').pid, 'SIGSTOP');
     await until('it is down', async () => (await stack.rest('GET', 'nodes/node1')).body.state === 'down');
-    await drvs('node fence node1');
+    await drvs('node fence node1 --yes');
     await until('it is fenced', async () => (await eventKinds()).includes('node.fenced'));
     await drvs('plan evacuate node1 --apply');
     expect(await guests()).toMatchObject([{ node: 'node2' }]);

@@ -80,7 +80,7 @@ describeOnNodes('A guest', 3, () => {
     await until('it is down', async () => (await stack.rest('GET', `nodes/${node}`)).body.state === 'down');
     expect(await guests()).toMatchObject([{ node, state: 'unreachable' }]);
     expect(Object.keys(await jails())).toEqual([qemu.name]);
-    await drvs(`node fence ${node}`);
+    await drvs(`node fence ${node} --yes`);
     await until('it runs', async () => (await guests())[0].state === 'running');
     expect(await nodeOf()).not.toBe(node);
     expect(await sh('cat file')).toBe('kept\n');

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline/promises';
 import type { OperationView } from '@drvs/contracts';
 import { ApiClient } from './api/client.js';
 import { credentials } from './config-file.js';
-import { EXIT_INTERRUPTED, Exit, Failure } from './failure.js';
+import { EXIT_INTERRUPTED, EXIT_USAGE, Exit, Failure } from './failure.js';
 import { Interrupts } from './interrupts.js';
 import { Progress } from './output/progress.js';
 import { renderFacts, renderTable } from './output/table.js';
@@ -79,9 +79,15 @@ export class Shell {
     return new Progress(this.stderr);
   }
 
-  /** Asks before something is lost. Without a terminal, the command itself counts as confirmation. */
+  /** Asks before something is lost. @throws Failure ConfirmationRequired when there is no terminal to ask in */
   async confirm(question: string, isSure: boolean | undefined): Promise<void> {
-    if (isSure || !this.stdin.isTTY || !this.stderr.isTTY) return;
+    if (isSure) return;
+    if (!this.stdin.isTTY || !this.stderr.isTTY) {
+      throw new Failure('ConfirmationRequired', `there is no terminal to ask: ${question}`, {
+        hint: 'Add --yes to confirm.',
+        exitCode: EXIT_USAGE,
+      });
+    }
     const lines = createInterface({ input: this.stdin, output: this.stderr });
     try {
       const reply = await lines.question(`${question} [y/N] `, { signal: this.#untilInterrupted(lines) });

@@ -207,7 +207,7 @@ export const imageTests = () =>
         detail: expect.stringContaining('fisica~tools of lab'),
       });
       expect((await operate(stack, 'POST', 'drvms/lab/start', {})).error.hint).toContain('--lost');
-      expect(await stack.json(...words('backup restore lab --lost'))).toMatchObject({
+      expect(await stack.json(...words('backup restore lab --lost --yes'))).toMatchObject({
         isRestored: true,
         image: 'tools',
       });

@@ -85,7 +85,7 @@ async function loseNode(node) {
   for (const name of DRVMS)
     process.kill(supervisorPidOf(stack, node, (await rest('GET', `drvms/${name}`)).id), 'SIGKILL');
   await until(`${node} is down`, async () => (await rest('GET', `nodes/${node}`)).state === 'down');
-  await drvs(`node fence ${node}`);
+  await drvs(`node fence ${node} --yes`);
   await until(`${node} is fenced`, async () => (await drvs(`node failures ${node}`)).phase === 'fenced');
   await sleep(MAINTENANCE_MS);
   await drvs(`node power on ${node}`);

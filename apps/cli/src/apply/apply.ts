@@ -1,4 +1,3 @@
-import { usage } from '../failure.js';
 import { readInputFile } from '../input-file.js';
 import type { Shell } from '../shell.js';
 import { written } from './amounts.js';
@@ -45,15 +44,8 @@ export async function exportCluster(shell: Shell): Promise<void> {
   shell.result(exported(await readCurrent(shell.api)), toYaml);
 }
 
-/** Unlike other commands, this one does not name what it deletes: without a terminal, nothing counts as confirmation. */
 async function confirm(shell: Shell, deletions: readonly Change[]): Promise<void> {
-  if (!shell.stdin.isTTY || !shell.stderr.isTTY) {
-    throw usage(
-      `--prune would delete ${deletions.length} objects, and there is no terminal to confirm it`,
-      'Review them with --dry-run, then add --yes.',
-    );
-  }
-  shell.note(deletions.map(describe).join('').trimEnd());
+  if (!shell.isJson) shell.note(deletions.map(describe).join('').trimEnd());
   await shell.confirm(`Delete these ${deletions.length} objects, with the files of each DRVM?`, false);
 }
 

@@ -45,12 +45,29 @@ test(
     await using api = await startApi();
     const started = await runCommand(['drvm', 'start', 'a', 'stuck', '--no-wait'], { DRVS_URL: api.url });
     expect([started.code, String(started.stdout)]).toEqual([0, 'a\nstuck\n']);
-    const deleted = await runCommand(['drvm', 'delete', 'gone', 'a', '--json'], { DRVS_URL: api.url });
+    const deleted = await runCommand(['drvm', 'delete', 'gone', 'a', '--yes', '--json'], {
+      DRVS_URL: api.url,
+    });
     expect(JSON.parse(String(deleted.stdout))).toMatchObject([
       { name: 'gone', operation: null, error: { code: 'NotFound' } },
       { name: 'a', operation: { state: 'succeeded' }, error: null },
     ]);
     expect(JSON.parse(deleted.stderr)).toMatchObject({ details: { failed: ['gone'] } });
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'without a terminal, a command that would ask refuses and sends nothing',
+  async () => {
+    await using api = await startApi();
+    const refused = await runCommand(['drvm', 'delete', 'a', '--json'], { DRVS_URL: api.url });
+    expect(refused.code).toBe(2);
+    expect(JSON.parse(refused.stderr)).toMatchObject({
+      code: 'ConfirmationRequired',
+      hint: expect.stringContaining('--yes'),
+    });
+    expect(api.asked.filter(({ method }) => method !== 'GET')).toEqual([]);
   },
   TIMEOUT_MS,
 );
