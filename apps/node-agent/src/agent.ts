@@ -117,9 +117,8 @@ export class Agent {
   /** Stops the containers that an earlier agent left running, without the API. */
   async stopContainers(graceMs: number): Promise<void> {
     await this.parts.supervisor.open({ resumes: false });
-    await suspendIfRequested(this.parts.data.path, this.parts.supervisor.all());
-    await this.parts.supervisor.park(graceMs, { isAlone: true });
-    await this.#removeGroups();
+    if (await this.#parkContainers(graceMs, { isAlone: true })) await this.#removeGroups();
+    else await this.parts.supervisor.leave();
   }
 
   /** Ends the agent; containers run on. */
@@ -131,10 +130,17 @@ export class Agent {
 
   /** Ends the agent and its containers; the next agent starts them again. */
   async leaveAndStopContainers(graceMs: number): Promise<void> {
-    await suspendIfRequested(this.parts.data.path, this.parts.supervisor.all());
-    await this.parts.supervisor.park(graceMs);
+    const isEmpty = await this.#parkContainers(graceMs);
     await this.leave();
-    await this.#removeGroups();
+    if (isEmpty) await this.#removeGroups();
+  }
+
+  /** @returns false if a container keeps running, because `drvs down` could not save its programs */
+  async #parkContainers(graceMs: number, options?: { isAlone: boolean }): Promise<boolean> {
+    const all = this.parts.supervisor.all();
+    const stoppable = await suspendIfRequested(this.parts.data.path, all);
+    await Promise.all(stoppable.map((container) => container.park(graceMs, options)));
+    return stoppable.length === all.length;
   }
 
   /** Nothing of this agent is left in the control groups; the next one makes them again. */

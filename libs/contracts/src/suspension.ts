@@ -34,11 +34,8 @@ export const SuspendMethods = {
       timeoutMs: z.number().positive(),
       /** Writes no image if no program runs. */
       unlessIdle: z.boolean().default(false),
-      /**
-       * Without it, a task that cannot be saved fails the suspension. With `report`, the others are saved, and the call returns
-       * early if there are such tasks; a second call with `end` ends them and completes the suspension.
-       */
-      unsaved: z.enum(['report', 'end']).optional(),
+      /** Saves the tasks that can be saved, and ends the others. Without it, such a task fails the suspension. */
+      unsaved: z.literal('end').optional(),
     }),
     result: SuspendResult,
   },
@@ -55,15 +52,21 @@ export const discardHint = (drvm: string): string =>
 
 /**
  * `drvs down` writes the request into each agent's data folder before it signals the agent. The agent then suspends its
- * DRVMs before it stops their containers, and leaves the report. Before it ends a program, it writes a notice in the same
- * format, which `drvs down` prints and then removes.
+ * DRVMs before it stops their containers, and leaves the report.
  */
-export const SUSPEND_NOTICE_PREFIX = 'suspend-notice.';
 export const SUSPEND_REQUEST_FILE = 'suspend-request';
 export const SUSPEND_REPORT_FILE = 'suspend-report.json';
-/** A DRVM that is not saved by then is stopped instead. */
+/** The content of the request: whether a DRVM that cannot be saved whole keeps running, or its unsaved programs end. */
+export type UnsavedPrograms = 'keep' | 'end';
+/** A DRVM that is not saved by then counts as one that cannot be saved. */
 export const SUSPEND_AT_SHUTDOWN_MS = 110_000;
 export const SuspendReport = z.array(
-  z.object({ drvm: z.string(), result: SuspendResult.optional(), error: z.string().optional() }),
+  z.object({
+    drvm: z.string(),
+    result: SuspendResult.optional(),
+    error: z.string().optional(),
+    /** The suspension failed, and the container was not stopped. */
+    keepsRunning: z.boolean().optional(),
+  }),
 );
 export type SuspendReport = z.infer<typeof SuspendReport>;

@@ -115,12 +115,15 @@ export function pinnedTests() {
       await Promise.all(['free', 'pinned', 'again'].map(expectUnharmed));
     });
 
-    test('`down` names the pinned tasks before it ends them, and a damaged checkpoint costs only its task', async () => {
+    test('`down` ends the pinned tasks only with --yes, and a damaged checkpoint costs only its task', async () => {
       const damaged = await count('damaged');
-      const said = (await drvs(`down --data ${stack.data}`)).stderr;
-      const warning = said.indexOf(`process ${pinned} of mixed (python3 counter.py pinned backlog) on node4`);
-      expect(warning).toBeGreaterThanOrEqual(0);
-      expect(warning).toBeLessThan(said.indexOf('node4 stopped'));
+      const refused = await drvs(`down --data ${stack.data}`);
+      expect(refused.code).toBe(1);
+      expect(refused.stderr).toContain(`process ${pinned} (python3 counter.py pinned backlog) on node4: `);
+      await Promise.all(['free', 'pinned', 'again', 'damaged'].map(expectUnharmed));
+
+      const said = (await drvs(`down --yes --data ${stack.data}`)).stderr;
+      expect(said).toContain(`process ${pinned} of mixed (python3 counter.py pinned backlog) on node4`);
       expect(said).toMatch(new RegExp(`process ${restarting} of mixed .* starts again at the next`));
       expect(said).toContain('mixed suspended with 2 processes');
 

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { EXIT_INTERRUPTED, Exit, Failure } from '../failure.js';
+import { bodyOf, EXIT_INTERRUPTED, Exit, Failure } from '../failure.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { type DataFolder, dataFolder, readStack } from '../stack/data-folder.js';
-import { assertPurgeable, purge, stopStack } from '../stack/down.js';
+import { assertPurgeable, keptRunning, purge, stopStack } from '../stack/down.js';
 import { LISTEN_ADDRESSES } from '../stack/exposure.js';
 import { DRVS, defaultData, repositoryRoot } from '../stack/repository.js';
 import { isSupervised, readRunFile } from '../stack/run-file.js';
@@ -70,7 +70,7 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('--data <dir>', DATA_HELP)
     .option('--no-suspend', 'end the programs instead')
     .option('--purge', 'also delete its data')
-    .option('-y, --yes', 'do not ask for confirmation before deleting data')
+    .option('-y, --yes', 'delete data without asking, and end the programs that cannot be saved')
     .action(async (options: { data?: string; suspend: boolean; purge?: boolean; yes?: boolean }) => {
       const root = repositoryRoot();
       const folder = folderOf(options);
@@ -86,7 +86,12 @@ export function registerStack(program: Command, shell: Shell): void {
         else shell.exit(EXIT_INTERRUPTED);
       });
       const suspend = options.suspend && !options.purge;
-      const ran = await stopStack(root, folder, (text) => shell.note(text), { suspend });
+      const unsaved = options.yes ? 'end' : 'keep';
+      const { ran, running } = await stopStack(root, folder, (text) => shell.note(text), {
+        suspend,
+        unsaved,
+      });
+      if (running.size > 0) throw keptRunning(running);
       if (options.purge) await purge(folder);
       if (options.purge && existsSync(folder.backups))
         shell.note(`the backups in ${folder.backups} are kept`);
@@ -159,13 +164,16 @@ async function stayInForeground(shell: Shell, root: string, folder: DataFolder):
     }
     isStopping = true;
     shell.note('\nstopping');
-    stopStack(root, folder, (text) => shell.note(text)).then(
-      () => shell.exit(0),
-      (error: Error) => {
-        shell.note(`error: ${error.message}`);
+    stopStack(root, folder, (text) => shell.note(text))
+      .then(({ running }) => {
+        if (running.size > 0) throw keptRunning(running);
+        shell.exit(0);
+      })
+      .catch((error: unknown) => {
+        const { message, hint } = bodyOf(error);
+        shell.note(`error: ${message}${hint ? `\nhint:  ${hint}` : ''}`);
         shell.exit(1);
-      },
-    );
+      });
   });
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, FOREGROUND_POLL_MS));

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { UnsavedPrograms } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
@@ -24,17 +25,24 @@ const LEFTOVER_GRACE_MS = 5_000;
 /** A backup repository inside the data folder is searched for this many levels down. */
 const REPOSITORY_DEPTH = 4;
 
-/** Stops all that runs of the stack. With `suspend`, programs continue at the next start. @returns whether anything ran */
+export interface StackStop {
+  /** Whether anything ran. */
+  ran: boolean;
+  /** The DRVMs that could not be saved and keep running, each with the cause. The next `up` takes them over. */
+  running: ReadonlyMap<string, string>;
+}
+
+/** Stops the stack. With `suspend`, programs continue at the next start. */
 export async function stopStack(
   root: string,
   folder: DataFolder,
   report: (text: string) => void,
-  { suspend = true } = {},
-): Promise<boolean> {
+  { suspend = true, unsaved = 'keep' }: { suspend?: boolean; unsaved?: UnsavedPrograms } = {},
+): Promise<StackStop> {
   // Read leniently: what runs must be stoppable also when the folder is damaged.
   const stack = await readStack(folder).catch(() => null);
   const agentFolders = suspend ? (stack?.nodes ?? []).map(({ name }) => folder.node(name)) : [];
-  const reportSuspensions = requestSuspension(agentFolders, report);
+  const reportSuspensions = requestSuspension(agentFolders, unsaved, report);
   const before = readRunFile(folder);
   let ran = false;
   if (isSupervised(before)) {
@@ -49,14 +57,22 @@ export async function stopStack(
       if (part.process && (await endProcess(part.process, 'SIGTERM', LEFTOVER_GRACE_MS)) !== 'gone')
         ran = true;
     }
-  for (const process of markedProcesses(folder.root)) {
+  const running = reportSuspensions();
+  for (const process of running.size > 0 ? [] : markedProcesses(folder.root)) {
     ran = true;
     report(`process ${process.pid} was left over and has been terminated`);
     await endProcess(process, 'SIGTERM', LEFTOVER_GRACE_MS);
   }
-  reportSuspensions();
   await removeRunFile(folder);
-  return ran;
+  return { ran, running };
+}
+
+/** The error of a stop that has left these DRVMs running. */
+export function keptRunning(running: StackStop['running']): Failure {
+  const causes = [...running].map(([drvm, cause]) => `${drvm} cannot be saved, and keeps running: ${cause}`);
+  return new Failure('ProgramsNotSaved', causes.join('\n'), {
+    hint: 'The rest is stopped. `drvs up` starts it again. `drvs down --yes` ends the programs that cannot be saved.',
+  });
 }
 
 async function stopBySupervisor(

@@ -23,6 +23,7 @@ import {
 } from './postgres.js';
 import type { ProcessIdentity } from './process-identity.js';
 import { programs, serverNode } from './repository.js';
+import { keepsContainers } from './suspension.js';
 
 interface Launch {
   command: string;
@@ -308,7 +309,7 @@ function agentPart(
     },
     // An agent that was killed, or asked to end before it listened, leaves its containers running.
     afterStop: () =>
-      startedDrvmFolders(data).length > 0
+      startedDrvmFolders(data).length > 0 && !keepsContainers(data)
         ? { command: serverNode(root), args: [programs(root).agent, 'stop-containers'], env: env() }
         : null,
   };

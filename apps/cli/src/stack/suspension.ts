@@ -1,71 +1,66 @@
 /** Has the agents suspend their DRVMs when they are next asked to stop, and reports what became of each. */
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
-  SUSPEND_NOTICE_PREFIX,
   SUSPEND_REPORT_FILE,
   SUSPEND_REQUEST_FILE,
   SuspendReport,
+  type UnsavedPrograms,
   valueOr,
 } from '@drvs/contracts';
+import { Failure } from '../failure.js';
 
-const NOTICE_POLL_MS = 100;
-
-/** @param agentFolders the data folders of all agents. @returns what to call when they have stopped */
+/**
+ * @param agentFolders the data folders of all agents
+ * @returns what to call when they have stopped, which returns the DRVMs that keep running, each with the cause
+ */
 export function requestSuspension(
   agentFolders: readonly string[],
+  unsaved: UnsavedPrograms,
   report: (text: string) => void,
-): () => void {
+): () => Map<string, string> {
   const folders = agentFolders.filter((folder) => existsSync(folder));
   const clear = (name: string): void => {
     for (const folder of folders) rmSync(join(folder, name), { force: true });
   };
   clear(SUSPEND_REPORT_FILE);
   try {
-    for (const folder of folders) writeFileSync(join(folder, SUSPEND_REQUEST_FILE), '');
+    for (const folder of folders) writeFileSync(join(folder, SUSPEND_REQUEST_FILE), unsaved);
   } catch (error) {
     clear(SUSPEND_REQUEST_FILE);
-    report(`warning: the DRVMs are stopped and their programs end: ${(error as Error).message}`);
+    throw new Failure('StateConflict', `the DRVMs cannot be suspended: ${(error as Error).message}`, {
+      hint: 'Nothing was stopped. `drvs down --no-suspend` ends their programs.',
+    });
   }
-  const reported = new Set<string>();
-  const reportOnce = (lines: readonly string[]): void => {
-    for (const line of lines) {
-      if (!reported.has(line)) report(line);
-      reported.add(line);
-    }
-  };
-  const watch = setInterval(() => {
-    for (const path of folders.flatMap(noticesIn)) {
-      reportOnce(describeUnsaved(readReport(path)));
-      rmSync(path, { force: true });
-    }
-  }, NOTICE_POLL_MS).unref();
   return () => {
-    clearInterval(watch);
-    const reports = folders.flatMap((folder) => readReport(join(folder, SUSPEND_REPORT_FILE)));
-    reportOnce([...describeUnsaved(reports), ...describeSuspensions(reports)]);
+    const reports = folders.flatMap(readReport);
+    const running = new Map(
+      reports.filter(({ keepsRunning }) => keepsRunning).map((each) => [each.drvm, each.error!]),
+    );
+    const stopped = reports.filter(({ drvm }) => !running.has(drvm));
+    for (const line of new Set([...describeUnsaved(stopped), ...describeSuspensions(stopped)])) report(line);
     clear(SUSPEND_REQUEST_FILE);
     clear(SUSPEND_REPORT_FILE);
+    return running;
   };
 }
 
-function noticesIn(folder: string): string[] {
-  const names = existsSync(folder) ? readdirSync(folder) : [];
-  return names
-    .filter((name) => name.startsWith(SUSPEND_NOTICE_PREFIX) && !name.endsWith('.part'))
-    .map((name) => join(folder, name));
-}
+/** Whether the agent has left a container running on purpose. */
+export const keepsContainers = (agentFolder: string): boolean =>
+  existsSync(join(agentFolder, SUSPEND_REQUEST_FILE)) &&
+  readReport(agentFolder).some(({ keepsRunning }) => keepsRunning);
 
 /** An agent that was killed leaves none. */
-function readReport(path: string): SuspendReport {
+function readReport(agentFolder: string): SuspendReport {
+  const path = join(agentFolder, SUSPEND_REPORT_FILE);
   return valueOr(() => SuspendReport.parse(JSON.parse(readFileSync(path, 'utf8'))), []);
 }
 
 const describeUnsaved = (reports: SuspendReport): string[] =>
   reports.flatMap(({ drvm, result }) =>
     (result?.unsaved ?? []).map(({ pid, command, node, reason, restarts }) => {
-      const fate = restarts ? 'ends, and starts again at the next `up`' : 'ends';
-      return `warning: process ${pid} of ${drvm} (${command}) on ${node} cannot be saved and ${fate}: ${reason}`;
+      const fate = restarts ? 'has ended, and starts again at the next `up`' : 'has ended';
+      return `warning: process ${pid} of ${drvm} (${command}) on ${node} could not be saved and ${fate}: ${reason}`;
     }),
   );
 

@@ -8,7 +8,7 @@
  * at its release, so TCP sends again what was in flight. A record names a checkpoint only while no copy of the task can run.
  * Between the two, a task is `lost`, and recovery.ts leaves it alone.
  *
- * At a shutdown, the tasks that cannot be saved are reported and then ended, while the frozen ones still hold their file locks.
+ * At a confirmed shutdown, the tasks that cannot be saved are ended while the frozen ones still hold their file locks.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -51,8 +51,6 @@ const THAW_WAIT_MS = 3_000;
 
 /** A suspension that may end the tasks that it cannot save. */
 interface Shutdown {
-  readonly report: PromiseWithResolvers<SuspendResult>;
-  readonly consent: PromiseWithResolvers<void>;
   readonly freezeLimit: AbortSignal;
   readonly storeLimit: AbortSignal;
 }
@@ -132,7 +130,6 @@ export class Suspension {
 
   suspend({ timeoutMs, unlessIdle, unsaved }: SuspendParams): Promise<SuspendResult> {
     if (unsaved !== undefined) this.#shutdown ??= shutdownWithin(timeoutMs);
-    if (unsaved === 'end') this.#shutdown!.consent.resolve();
     const limitMs = timeoutMs + (unsaved === undefined ? 0 : SHUTDOWN_OVERTIME_MS);
     const closed = AbortSignal.any([this.#closed.signal, this.deps.signal]);
     this.#suspending ??= suspendWithin(this.#name, limitMs, closed, async (signal) => {
@@ -156,8 +153,7 @@ export class Suspension {
       this.#suspending = null;
       this.#shutdown = null;
     });
-    if (unsaved !== 'report') return this.#suspending;
-    return Promise.race([this.#suspending, this.#shutdown!.report.promise]);
+    return this.#suspending;
   }
 
   async #save(
@@ -239,9 +235,6 @@ export class Suspension {
         restarts: task.isRecoverable,
       };
     });
-    const { report, consent } = this.#shutdown!;
-    report.resolve({ processes: all.filter(isBeingSaved).length, bytes: 0, totalMs: 0, unsaved });
-    await unlessAborted(consent.promise, signal);
     const ending = rest.map(async (each) => {
       await within(THAW_WAIT_MS, this.#revert(each));
       await tasks.giveUp(each.task, `suspension failed: ${each.failure!.message}`);
@@ -311,8 +304,6 @@ function shutdownWithin(timeoutMs: number): Shutdown {
     return limit.signal;
   };
   return {
-    report: Promise.withResolvers(),
-    consent: Promise.withResolvers(),
     freezeLimit: after(timeoutMs * FREEZE_SHARE),
     storeLimit: after(timeoutMs),
   };
