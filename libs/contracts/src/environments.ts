@@ -101,6 +101,8 @@ export const EnvironmentMethods = {
       /** In falling order of priority. */
       channels: z.array(ChannelName).min(1).default([DEFAULT_CHANNEL]),
       pipIndex: z.url().optional(),
+      /** The hosts that packages may reach, besides those of the channels and of pip's index. */
+      sourceHosts: z.array(z.string()).default([]),
       platform: Platform.default({}),
       maxBytes: z.number().min(0),
       timeoutMs: z.int().min(1),

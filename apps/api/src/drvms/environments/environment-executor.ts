@@ -128,6 +128,7 @@ export class EnvironmentExecutor implements StepExecutor {
     };
     const onChunk = (chunk: unknown): void => context.log(LogChunk.parse(chunk).line);
     const pipIndex = (await this.settings.get('environments.pipIndex')) ?? undefined;
+    const sources = { channels, pipIndex, sourceHosts: await this.settings.get('environments.sourceHosts') };
     for (const notice of build.notices) context.log(`| ${notice}`);
     let facts: EnvironmentFacts | undefined;
     for (const node of build.nodes) {
@@ -137,7 +138,7 @@ export class EnvironmentExecutor implements StepExecutor {
       const packages = facts?.packages ?? build.exact ?? withKernels(requested);
       const options = { signal, onChunk, timeoutMs: timeoutMs + GRACE_MS };
       const reply = await agent
-        .call('environment.install', { version, packages, channels, pipIndex, platform, ...limits }, options)
+        .call('environment.install', { version, packages, platform, ...sources, ...limits }, options)
         .catch((error: unknown) => Promise.reject(explained(error, build, room)));
       facts = reply.result;
     }

@@ -8,6 +8,7 @@ import type { Hierarchies } from '../cgroups/hierarchies.js';
 import { removeFolder } from '../images/child.js';
 import type { Pool } from '../pool/pool.js';
 import { micromamba } from '../programs.js';
+import { BuildNetwork } from './build-network.js';
 import { EnvironmentStore } from './environment-store.js';
 import { type Installation, install, type Progress } from './installation.js';
 import { platformVariables } from './micromamba.js';
@@ -28,25 +29,41 @@ export class EnvironmentJobs {
   ) {}
 
   install(installation: Installation, context: RpcContext): Promise<EnvironmentFacts> {
-    const { version, timeoutMs, memoryMiB, cpuMilli, platform, pipIndex } = installation;
+    const { version, timeoutMs, memoryMiB, cpuMilli, platform, pipIndex, sourceHosts } = installation;
     return this.#queue.run(version, async () => {
       const [store, installer] = [await this.#store(), requireInstaller()];
       const timeout = AbortSignal.timeout(timeoutMs);
       const group = this.hierarchies.tree.group(groupOf(version));
       const work = join(this.folder, version);
       const progress: Progress = { log: limitedLog(context) };
+      using network = await BuildNetwork.open(
+        pipIndex === undefined ? sourceHosts : [...sourceHosts, new URL(pipIndex).host],
+        process.env,
+      );
       try {
         await this.#cleanUp(version);
         await mkdir(work, { recursive: true, mode: 0o700 });
         group.create();
         group.set({ cpuMilli, memoryMiB, pids: MAX_PROCESSES });
         const variables = { ...platformVariables(platform), ...indexVariables(pipIndex) };
-        const sandbox = { version, work, draft: await store.begin(version), installer, group, variables };
+        const sandbox = {
+          version,
+          work,
+          draft: await store.begin(version),
+          installer,
+          group,
+          network,
+          variables,
+        };
         const signal = AbortSignal.any([context.signal, timeout]);
-        return await install(installation, sandbox, store, progress, signal);
+        const facts = await install(installation, sandbox, store, progress, signal);
+        for (const host of network.refused)
+          await progress.log(`| ${host} is no allowed source, and was not reached`);
+        return facts;
       } catch (error) {
         if (timeout.aborted) throw tookTooLong(timeoutMs, progress.current);
-        throw group.usage().memoryKills > 0 ? lacksMemory(memoryMiB) : error;
+        if (group.usage().memoryKills > 0) throw lacksMemory(memoryMiB);
+        throw network.refused.size > 0 ? lacksSources(network.refused, DrvsError.from(error)) : error;
       } finally {
         await this.hierarchies.remove(groupOf(version));
         await store.discardDraft(version);
@@ -112,3 +129,12 @@ const lacksMemory = (memoryMiB: number): DrvsError =>
   new DrvsError('InsufficientResources', msg`the build needs more than ${memoryMiB} MiB of memory`, {
     hint: 'Ask a supra-administrator to raise the setting images.buildMemoryMiB.',
   });
+
+const lacksSources = (hosts: ReadonlySet<string>, cause: DrvsError): DrvsError =>
+  new DrvsError(
+    cause.code,
+    msg`the build was not allowed to reach ${[...hosts].join(', ')}, and failed: ${cause.texts.message}`,
+    {
+      hint: 'Nothing was changed. A supra-administrator allows hosts in the setting environments.sourceHosts.',
+    },
+  );

@@ -23,7 +23,15 @@ import {
   Unsolvable,
   unreachable,
 } from './micromamba.js';
-import { addedPackages, freezeCommand, installCommand, listCommand, packageIn, pipFailure } from './pip.js';
+import {
+  addedPackages,
+  freezeCommand,
+  installCommand,
+  listCommand,
+  packageIn,
+  pipFailure,
+  probeIndexCommand,
+} from './pip.js';
 import { type Sandbox, startInSandbox } from './sandbox.js';
 
 export type Installation = z.output<(typeof EnvironmentMethods)['environment.install']['params']>;
@@ -102,8 +110,9 @@ async function installWithMicromamba(work: Work): Promise<string[]> {
 }
 
 async function solve(work: Work, packages: readonly string[]): Promise<ReturnType<typeof readSolution>> {
-  const { installation, progress } = work;
-  const { output, failure } = await run(work, createCommand(installation, packages, '--dry-run', '--json'));
+  const { installation, sandbox, progress } = work;
+  const command = createCommand(installation, packages, '--dry-run', '--json');
+  const { output, failure } = await sandbox.network.discoverSources(() => run(work, command));
   try {
     return readSolution(output, installation.channels, failure);
   } catch (error) {
@@ -119,6 +128,8 @@ async function installWithPip(work: Work): Promise<string[]> {
   const asked = installation.packages.filter(isOfPip);
   if (asked.length === 0) return [];
   await progress.log(`$ pip install ${printable(asked.join(' '))}`);
+  // Its failure does not matter: a site's index need not have that package.
+  await sandbox.network.discoverSources(() => run(work, probeIndexCommand(version)));
   const before = await outputOf(work, listCommand(version));
   const { process: child, done } = startInSandbox(sandbox, installCommand(version, platform, asked), signal);
   const last: string[] = [];

@@ -48,6 +48,29 @@ export function installCommand(version: string, platform: Platform, specs: reado
   return ['sh', '-c', 'exec "$@" 2>&1 </dev/null', 'sh', ...command];
 }
 
+/** Contacts the configured indexes and the host of their files. It builds nothing, and runs no activation script. */
+export const probeIndexCommand = (version: string): string[] => [
+  ...[
+    `${environmentPrefix(version)}/bin/python`,
+    '-I',
+    '-m',
+    'pip',
+    '--disable-pip-version-check',
+    'download',
+  ],
+  ...[
+    '--no-cache-dir',
+    '--retries',
+    '2',
+    '--no-deps',
+    '--only-binary',
+    ':all:',
+    '--dest',
+    '/tmp/probe',
+    'pip',
+  ],
+];
+
 export const listCommand = (version: string): string[] => pipCommand(version, '', ['list', '--format=json']);
 
 export const freezeCommand = (version: string): string[] => pipCommand(version, '', ['freeze']);

@@ -1,6 +1,6 @@
 /**
  * Runs a program of an installation as a user without privileges. Packages bring scripts, so it sees only the node's
- * system folders, a work folder and the new version, which is at the path that tasks will use. It has the node's network.
+ * system folders, a work folder and the new version, which is at the path that tasks will use. It reaches only its sources.
  */
 import { dirname, join } from 'node:path';
 import { environmentPrefix } from '@drvs/contracts';
@@ -9,6 +9,7 @@ import type { Cgroup } from '../cgroups/cgroup-tree.js';
 import { commandInGroup } from '../cgroups/command.js';
 import { type Child, startChild } from '../images/child.js';
 import { INSTALLER_UID } from '../images/host-users.js';
+import type { BuildNetwork } from './build-network.js';
 
 export const INSTALLER = '/micromamba';
 
@@ -24,8 +25,6 @@ mkdir -p dev/shm proc tmp ".$parent"
 for name in bin etc lib lib32 lib64 sbin usr; do
   if [ -L "/$name" ]; then cp -P "/$name" .; elif [ -d "/$name" ]; then mkdir "$name"; mount --rbind "/$name" "$name"; fi
 done
-resolver=$(readlink -f /etc/resolv.conf || true)
-if [ -f "$resolver" ] && [ ! -e ".$resolver" ]; then mkdir -p ".\${resolver%/*}"; cp "$resolver" ".$resolver"; fi
 for name in null zero random urandom; do : >"dev/$name"; mount --bind "/dev/$name" "dev/$name"; done
 ln -s /proc/self/fd dev/fd
 : >.${INSTALLER}; mount --bind "$installer" .${INSTALLER}
@@ -42,21 +41,25 @@ export interface Sandbox {
   /** The node's micromamba. */
   installer: string;
   group: Cgroup;
+  network: BuildNetwork;
   /** Settings of the installers. */
   variables: NodeJS.ProcessEnv;
 }
 
 /** The caller reads its standard output. */
 export function startInSandbox(sandbox: Sandbox, command: readonly string[], signal: AbortSignal): Child {
-  const { version, work, draft, installer, group, variables } = sandbox;
+  const { version, work, draft, installer, group, network, variables } = sandbox;
   const places = [work, draft, dirname(environmentPrefix(version)), installer, String(INSTALLER_UID)];
   const [shell, ...args] = commandInGroup(group, [
     ...['setpriv', '--pdeathsig', 'KILL', '--'],
+    ...['nsenter', `--net=${network.namespace}`],
     ...['unshare', '--mount', '--pid', '--ipc', '--fork', '--kill-child'],
     ...['sh', '-c', ENTER, 'sh', ...places, ...command],
   ]);
+  const settings = Object.entries(downloadVariables(process.env)).filter(([name]) => !/_proxy$/i.test(name));
   const env = {
-    ...downloadVariables(process.env),
+    ...Object.fromEntries(settings),
+    ...network.variables,
     ...variables,
     LC_ALL: 'C.UTF-8',
     HOME: '/tmp',
