@@ -55,6 +55,39 @@ CREATE FUNCTION grants_of(person UUID) RETURNS TABLE ("id" UUID, "access" TEXT) 
     FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person AND s."drvm_id" IS NOT NULL
 $$;
 
+-- Whether a person may run programs in a DRVM now. False for a user who no longer exists.
+CREATE FUNCTION may_use_drvm(person UUID, drvm UUID) RETURNS BOOLEAN
+LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM "app_user" u, "drvm" d
+    WHERE u."id" = person AND d."id" = may_use_drvm.drvm AND NOT u."disabled" AND coalesce(u."expires_at" > now(), true)
+      AND (u."role" = 'supra-admin' OR u."tenant_id" = d."tenant_id" AND (
+        u."role" = 'tenant-admin' OR u."role" = 'member' AND (
+          NOT (d."is_private" OR u."restricted")
+          OR EXISTS (SELECT FROM grants_of(person) g WHERE g."id" = may_use_drvm.drvm AND g."access" <> 'view')))));
+END $$;
+
+-- Wakes the API processes when the result of `may_use_drvm` may have changed.
+CREATE FUNCTION announce_access() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM pg_notify('drvs_access', '');
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER "access_announced" AFTER INSERT OR DELETE ON "app_user" FOR EACH ROW EXECUTE FUNCTION announce_access();
+CREATE TRIGGER "access_change_announced" AFTER UPDATE ON "app_user" FOR EACH ROW
+  WHEN ((OLD."disabled", OLD."expires_at", OLD."role", OLD."tenant_id", OLD."restricted", OLD."site_account")
+    IS DISTINCT FROM (NEW."disabled", NEW."expires_at", NEW."role", NEW."tenant_id", NEW."restricted", NEW."site_account"))
+  EXECUTE FUNCTION announce_access();
+CREATE TRIGGER "access_announced" AFTER UPDATE OF "is_private", "owner_id" ON "drvm"
+  FOR EACH ROW EXECUTE FUNCTION announce_access();
+CREATE TRIGGER "access_announced" AFTER INSERT OR UPDATE OR DELETE ON "drvm_share"
+  FOR EACH ROW EXECUTE FUNCTION announce_access();
+CREATE TRIGGER "access_announced" AFTER INSERT OR DELETE ON "group_member"
+  FOR EACH ROW EXECUTE FUNCTION announce_access();
+CREATE TRIGGER "access_announced" AFTER INSERT OR UPDATE OR DELETE ON "course_staff"
+  FOR EACH ROW EXECUTE FUNCTION announce_access();
+
 -- The DRVM of a limited token, with the lower of its limit and the access that it would have without one.
 CREATE FUNCTION limited_token_grant(token TEXT) RETURNS TABLE ("id" UUID, "access" TEXT) LANGUAGE sql STABLE AS $$
   SELECT d."id", levels[least(held."rank", array_position(levels, t."access"))]
@@ -96,6 +129,32 @@ DECLARE
 BEGIN
   RETURN QUERY SELECT m."group_id" FROM "group_member" m WHERE m."user_id" = person
     UNION SELECT c."group_id" FROM "course" c JOIN "course_staff" s ON s."course_id" = c."id" WHERE s."user_id" = person;
+END $$;
+
+-- The groups whose people the acting member may list. A course's group is listed only by its staff, because the user
+-- names of students are often their addresses.
+CREATE FUNCTION app_listed_groups() RETURNS SETOF UUID
+LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path FROM CURRENT AS $$
+DECLARE
+  person UUID := app_person();
+BEGIN
+  RETURN QUERY SELECT c."group_id" FROM "course" c JOIN "course_staff" s ON s."course_id" = c."id" WHERE s."user_id" = person;
+  IF app_is_restricted() THEN RETURN; END IF;
+  -- The group of a deleted course still has the restricted accounts that the course created.
+  RETURN QUERY SELECT g."id" FROM "user_group" g
+    WHERE g."tenant_id" = app_tenant() AND NOT EXISTS (SELECT FROM "course" c WHERE c."group_id" = g."id")
+      AND NOT EXISTS (SELECT FROM "group_member" m JOIN "app_user" u ON u."id" = m."user_id"
+        WHERE m."group_id" = g."id" AND u."restricted" AND u."role" = 'member');
+END $$;
+
+-- The DRVMs of which a restricted member may know who else has access: those that they manage or teach in.
+CREATE FUNCTION app_overseen_drvms() RETURNS SETOF UUID
+LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path FROM CURRENT AS $$
+DECLARE
+  person UUID := app_person();
+BEGIN
+  RETURN QUERY SELECT g."id" FROM app_grants() g WHERE g."access" IN ('manage', 'owner')
+    UNION SELECT s."drvm_id" FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person;
 END $$;
 
 -- The operations that the acting member may be able to see, or null if there are more than `at_most`. It grants nothing.

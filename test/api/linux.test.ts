@@ -3,6 +3,7 @@ import { DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
+import { PrimaryService } from '../../apps/api/src/drvms/processes/primary.service.js';
 import { checkPoolCapacity } from '../../apps/api/src/monitoring/diagnosis/pool-check.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
 import { SilentPrimaries } from '../../apps/api/src/orchestration/failure/silent-primaries.js';
@@ -1026,6 +1027,49 @@ test(
     await rest('PATCH', 'users/student', { restricted: true });
     await until('the node has one folder again', () => given().length === 1);
     expect(given()).toEqual(['/opt/software']);
+  },
+  TEST_MS,
+);
+
+test(
+  'the spec names those who have used a DRVM and lost access, however they lost it',
+  async () => {
+    const agent = await node('n1');
+    const names = ['owner', 'deleted', 'disabled', 'unshared', 'reduced', 'ungrouped', 'stays'];
+    const addUser = (name) =>
+      rest('POST', 'users', { name, tenant: 'physics', role: 'member', withoutPassword: true });
+    for (const name of names) await addUser(name);
+    await rest('POST', 'groups', { name: 'crew', tenant: 'physics', members: ['ungrouped', 'stays'] });
+    const id = await create({ owner: 'owner' });
+    const share = (grantee, access = 'use') => rest('PUT', `drvms/${id}/shares/${grantee}`, { access });
+    for (const grantee of [...names.slice(1, 5), 'group:crew']) await share(grantee);
+    const users = await db.user.findMany({ where: { name: { in: names } } });
+    for (const { id: userId, name, tenantId } of users)
+      await started.api.app
+        .get(PrimaryService)
+        .find({ userId, tokenId: null, name, role: 'member', tenantId }, id, 'use');
+    const lists = (...expected) =>
+      until(`the spec lists ${expected}`, async () => {
+        const former = agent.specs.get(id).linux.formerUsers ?? [];
+        return String(former.map(({ name = 'namesake' }) => name).sort()) === String(expected);
+      });
+
+    await rest('DELETE', 'users/deleted');
+    await rest('PATCH', 'users/disabled', { disabled: true });
+    await rest('DELETE', `drvms/${id}/shares/unshared`);
+    await lists('deleted', 'disabled', 'unshared');
+
+    await succeeds(rest('POST', `drvms/${id}/stop`));
+    await share('reduced', 'view');
+    await rest('PATCH', 'groups/crew', { remove: ['ungrouped'] });
+    await rest('PATCH', 'users/disabled', { disabled: false });
+    await addUser('deleted');
+    await share('deleted');
+    await succeeds(rest('POST', `drvms/${id}/start`));
+    await lists('namesake', 'reduced', 'ungrouped', 'unshared');
+    expect(agent.specs.get(id).linux.formerUsers).toContainEqual({
+      id: users.find(({ name }) => name === 'deleted').id,
+    });
   },
   TEST_MS,
 );

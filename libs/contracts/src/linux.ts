@@ -47,6 +47,10 @@ export const LinuxSpec = z.object({
   accounts: z.enum(['personal', 'site']).optional(),
   /** With the site's accounts: the only ones that the agent gives to tasks. */
   siteAccounts: z.array(z.string()).optional(),
+  /** Those who have used the DRVM and no longer may. `name` is absent if a present user has it too. */
+  formerUsers: z.array(z.object({ id: z.string(), name: z.string().optional() })).optional(),
+  /** In a course: their runs and running jobs end too, since those could reach the team's later work. */
+  endsWorkOfFormerUsers: z.boolean().optional(),
   /** The department's images, for `apptainer`. */
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),

@@ -22,6 +22,11 @@ CREATE POLICY "read_own" ON "private_drvm" FOR SELECT TO drvs_app
 
 CREATE POLICY "as_its_drvm" ON "drvm_share" FOR SELECT TO drvs_app
   USING (EXISTS (SELECT FROM "drvm" d WHERE d."id" = "drvm_id"));
+CREATE POLICY "only_granted" ON "drvm_share" AS RESTRICTIVE TO drvs_app
+  USING (
+    (SELECT NOT app_is_restricted())
+    OR "user_id" IS NULL OR "user_id" = (SELECT app_person()) OR "drvm_id" IN (SELECT app_overseen_drvms())
+  );
 
 CREATE POLICY "read_own" ON "slice" FOR SELECT TO drvs_app
   USING ((SELECT app_sees_all()) OR "tenant_id" = (SELECT app_tenant()));

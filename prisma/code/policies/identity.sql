@@ -44,7 +44,9 @@ CREATE POLICY "only_granted" ON "user_group" AS RESTRICTIVE TO drvs_app
 CREATE POLICY "as_its_group" ON "group_member" FOR SELECT TO drvs_app
   USING (EXISTS (SELECT FROM "user_group" g WHERE g."id" = "group_id"));
 CREATE POLICY "only_granted" ON "group_member" AS RESTRICTIVE TO drvs_app
-  USING ((SELECT NOT app_is_restricted()) OR "group_id" IN (SELECT app_groups()));
+  USING (
+    (SELECT NOT app_is_member()) OR "user_id" = (SELECT app_person()) OR "group_id" IN (SELECT app_listed_groups())
+  );
 
 CREATE POLICY "read_own" ON "personal_quota" FOR SELECT TO drvs_app
   USING ((SELECT app_sees_all()) OR "tenant_id" = (SELECT app_tenant()));

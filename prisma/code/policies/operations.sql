@@ -105,6 +105,7 @@ CREATE POLICY "only_granted" ON "event" AS RESTRICTIVE TO drvs_app
     OR (
       coalesce("drvm_id", "drvm_ids"[1]) IN (SELECT g."id" FROM app_grants() g)
       AND "drvm_ids" <@ ARRAY(SELECT g."id" FROM app_grants() g)
+      AND ("kind" NOT IN ('drvm.shared', 'drvm.unshared', 'drvm.owner-changed') OR "drvm_id" IN (SELECT app_overseen_drvms()))
     )
   );
 

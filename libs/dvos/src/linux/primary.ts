@@ -5,7 +5,6 @@ import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
 import { accountMethods } from '../supervisor/people/account-methods.js';
-import { watchSiteAccounts } from '../supervisor/people/account-sessions.js';
 import { AccountTable } from '../supervisor/people/account-table.js';
 import { People } from '../supervisor/people/people.js';
 import { archivesWithAccounts } from '../supervisor/people/personal-archives.js';
@@ -84,7 +83,6 @@ export class LinuxPrimary implements Primary {
       frozenFor: () => freeze.inForceFor,
       outsideFreeze: (work, uid) => freeze.outside(work, { uid }),
       onOpen: () => {
-        watchSiteAccounts(parts);
         void this.suspension.resume();
         void this.#diskGuard.run();
       },

@@ -24,6 +24,7 @@ import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { askerFor } from '../state/person.js';
 import { Activity } from './activity.js';
 import { BlockRoutes } from './block-routes.js';
+import { FormerUsers } from './former-users.js';
 import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** A call may wait for a guest to boot or to shut down. */
@@ -49,6 +50,7 @@ export class PrimaryService {
     readonly activity: Activity,
     private readonly poolFiles: PoolFiles,
     private readonly blocks: BlockRoutes,
+    private readonly formerUsers: FormerUsers,
   ) {
     ledger.onNotice('drvs_takeover', (notice) => {
       const [id, index] = notice.split('/');
@@ -62,12 +64,14 @@ export class PrimaryService {
    * NotAllowed without the access that is needed
    */
   async find(actor: Actor, reference: string, needed: 'view' | 'use' | 'manage'): Promise<DrvmRow> {
-    return this.database.as(actor, async (tx) => {
+    const found = await this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
       await requireAccess(tx, actor, drvm, needed);
       this.#askers.set(drvm, await askerFor(tx, actor, drvm));
       return drvm;
     });
+    if (needed === 'use') await this.formerUsers.recordUse(actor, found, this.askerOf(found)?.siteAccount);
+    return found;
   }
 
   /** Of a row from `find`. Undefined where the DRVM does not tell its people apart. */

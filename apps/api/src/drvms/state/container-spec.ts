@@ -10,6 +10,7 @@ import {
   isDiskImage,
   isWritableFolder,
   type LinuxSpec,
+  MAX_ACCOUNTS,
   MIN_SLICE_MEMORY_MIB,
   type NetworkGrants,
   type ResourceAmounts,
@@ -79,6 +80,11 @@ export const WITH_SPEC = {
     orderBy: { id: 'asc' },
   },
   shares: WITH_GROUP,
+  users: {
+    where: { leftAt: { not: null } },
+    orderBy: [{ leftAt: 'desc' }, { userId: 'asc' }],
+    take: MAX_ACCOUNTS,
+  },
   owner: { select: { role: true, restricted: true } },
   seat: { select: { id: true } },
   environmentRow: WITH_CURRENT_VERSION,
@@ -134,6 +140,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         ...peopleSettingsOf(drvm.request),
         ...(loans && { loans }),
         ...grantsOf(drvm),
+        ...formerUsersOf(drvm),
         ...drainedSlicesOf(drvm),
         ...(drvm.environment !== null && {
           environment: environmentSpecOf(drvm.environment, drvm.environmentRow),
@@ -232,6 +239,17 @@ function grantsOf({ dvos, request, tenant }: SpecifiedDrvm): Pick<LinuxSpec, 'si
       siteAccounts: tenant.users.map(({ siteAccount }) => siteAccount!),
     }),
     ...(capabilitiesOf(dvos).slurmJobs && images.length > 0 && { images }),
+  };
+}
+
+function formerUsersOf({
+  users,
+  seat,
+}: SpecifiedDrvm): Pick<LinuxSpec, 'formerUsers' | 'endsWorkOfFormerUsers'> {
+  if (users.length === 0) return {};
+  return {
+    formerUsers: users.map(({ userId: id, name, hasNamesake }) => ({ id, ...(!hasNamesake && { name }) })),
+    ...(seat && { endsWorkOfFormerUsers: true }),
   };
 }
 

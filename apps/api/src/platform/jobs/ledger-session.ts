@@ -15,7 +15,14 @@ import { CONFIG, type Config } from '../config/config.js';
 import { BatchLoader } from '../database/batch-loader.js';
 import { configureSession } from '../database/session-settings.js';
 
-const CHANNELS = ['drvs_operation', 'drvs_event', 'drvs_job', 'drvs_frame', 'drvs_takeover'] as const;
+const CHANNELS = [
+  'drvs_operation',
+  'drvs_event',
+  'drvs_job',
+  'drvs_frame',
+  'drvs_takeover',
+  'drvs_access',
+] as const;
 export type LedgerChannel = (typeof CHANNELS)[number];
 const RECONNECT_MS = 1_000;
 const PING_EVERY_MS = 2_000;

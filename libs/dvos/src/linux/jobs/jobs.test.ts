@@ -36,7 +36,7 @@ let nodes: string[];
 /** Stands for a slice's response to `slice.measure`. */
 let measure: () => unknown;
 /** The DRVM's accounts and policy. */
-let linux: { accounts?: string; siteAccounts?: string[]; queue?: object; projects?: object[] };
+let linux: Record<string, unknown>;
 let scratch: { offeredMiB: number; maxMiB: number };
 /** Whether a node's directory lacks an account. */
 let lacks: (account: string, node: string) => boolean;
@@ -312,6 +312,51 @@ async function skipMinutes(minutes: number): Promise<void> {
   primary.jobs.wake();
   await primary.jobs.changes.until(() => checks++ > 0);
 }
+
+describe('a user who has lost access', () => {
+  const ANA = { id: 'id-1', name: 'ana' };
+  const start = (user, more = {}) =>
+    primary.system.parts.launcher.start({ argv: ['sh'], env: {}, node: null, user, caller: {}, ...more });
+  const statesOf = (tasks) => tasks.map(({ state }) => state);
+
+  test('has their waiting jobs held, also by a new primary, until they have access again', async () => {
+    const [first, second] = [await running({}), await running({})];
+    const waiting = await submit(1);
+    linux.formerUsers = [ANA];
+    exit(first, 0);
+    await waits(waiting, 'InvalidAccount');
+    await running({ user: 'beto' });
+    expect([waiting.state, second.state]).toEqual(['PENDING', 'RUNNING']);
+    await reopen();
+    await waits(waiting, 'InvalidAccount');
+    linux.formerUsers = undefined;
+    exit(primary.jobs.table.find(second.id), 0);
+    await until(() => rowOf(waiting).state === 'RUNNING');
+  });
+
+  test('is told apart from a later user of the same name', async () => {
+    linux.formerUsers = [{ id: ANA.id }];
+    const job = await submit(1, { personId: ANA.id });
+    await running({ personId: 'id-2' });
+    await running({});
+    expect(rowOf(job).reason).toBe('InvalidAccount');
+  });
+
+  test('loses their login and applications, and in a course all their tasks', async () => {
+    const sessions = [
+      await start('ana', { loginKey: 'k' }),
+      await start('ana', { application: 'jupyterlab' }),
+    ];
+    const [run, other] = [await start('ana'), await start('beto', { loginKey: 'k' })];
+    const job = await running({});
+    linux.formerUsers = [ANA];
+    await until(() => sessions.every(({ state }) => state === 'ended'));
+    expect([...statesOf([run, other]), job.state]).toEqual(['running', 'running', 'RUNNING']);
+    linux.endsWorkOfFormerUsers = true;
+    await until(() => run.state === 'ended' && job.state === 'CANCELLED');
+    expect(other.state).toBe('running');
+  }, 30_000);
+});
 
 describe('a job that cannot start', () => {
   beforeEach(() => reopen({ accounts: 'site', siteAccounts: ['ana', 'beto'] }));

@@ -1,5 +1,6 @@
 /** Decides in one pass where each waiting job could run. One that could run nowhere gets neither room nor licenses. */
 import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
+import { isOfFormerUser } from '../../supervisor/people/former-users.js';
 import { type CapacityDeps, type JobSlice, jobSlices, misfitOf, nodeNamesOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { isDisplaced, type Job, leftMsOf, type Submission } from './job-record.js';
@@ -40,6 +41,13 @@ export class Prospects {
 
   of(job: Job, submission: Submission): Prospect {
     const { request, user } = submission;
+    if (isOfFormerUser(this.deps.spec().linux, submission))
+      return {
+        obstacle: {
+          reason: 'InvalidAccount',
+          detail: `held because ${user} no longer has access to the DRVM`,
+        },
+      };
     if (job.run) return this.#decide(job, submission);
     if (!keys.has(request)) keys.set(request, JSON.stringify([user, request]));
     // Only with a GPU does the time limit rule nodes out.

@@ -1,8 +1,9 @@
-/** Ends the login tasks, consoles and applications of an account that its person no longer has. Jobs and runs go on. */
+/** Ends the login tasks, consoles and applications of people who have lost their account or their access to the DRVM. */
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
+import { isOfFormerUser } from './former-users.js';
 
 /** Time for an editor or a notebook to save its state. */
 const GRACE_MS = 3_000;
@@ -24,25 +25,49 @@ export async function endSessions(
   await within(GRACE_MS, Promise.allSettled(sessions.map(({ removed }) => removed)));
 }
 
-/** Polls until the term ends, so it also finds the sessions that were suspended when their mapping was removed. */
-export function watchSiteAccounts(deps: Parts<'tasks' | 'signal' | 'table' | 'spec' | 'acceptsWork'>): void {
-  const { table, signal, spec } = deps;
-  if (spec().linux?.accounts !== 'site' || signal.aborted) return;
-  let granted = new Set(spec().linux!.siteAccounts);
+type WatchDeps = Parts<'tasks' | 'signal' | 'table' | 'spec' | 'acceptsWork' | 'cancelJobOf'>;
+
+const ACCESS_LOST = 'its user no longer has access to the DRVM';
+
+/** Polls until the term ends, so it also finds the sessions that were suspended when their person left. */
+export function watchSessions(deps: WatchDeps): void {
+  const { table, tasks, signal, spec } = deps;
+  if (signal.aborted) return;
+  // Suspended and lost tasks must not run again, not even for a moment.
+  for (const task of tasksOfFormerUsers(deps))
+    if (task.state === 'lost' && !task.record.queued) tasks.abort(task, ACCESS_LOST);
+  let granted = new Set(spec().linux?.siteAccounts);
+  const end = (ending: readonly Task[], reason: string): void => {
+    if (ending.length === 0) return;
+    for (const task of ending) if (task.record.job !== undefined) deps.cancelJobOf?.(task, reason);
+    endSessions(deps, ending, reason).catch(logFailure('ending sessions'));
+  };
   const timer = setInterval(() => {
-    const { siteAccounts } = spec().linux!;
-    if (siteAccounts === undefined || !deps.acceptsWork()) return;
+    if (!deps.acceptsWork()) return;
+    end(tasksOfFormerUsers(deps), ACCESS_LOST);
+    const siteAccounts = spec().linux?.siteAccounts;
+    if (siteAccounts === undefined) return;
     const before = granted;
     granted = new Set(siteAccounts);
     const isUnmapped = ({ record: { account, startedAt } }: Task): boolean =>
       account !== undefined &&
       !granted.has(account.name) &&
       (before.has(account.name) || Date.now() - startedAt > SPEC_DELAY_MS);
-    const sessions = table.alive().filter((task) => isSession(task) && isUnmapped(task));
-    if (sessions.length > 0)
-      endSessions(deps, sessions, 'no user has its site account any more').catch(
-        logFailure('ending sessions'),
-      );
+    end(
+      table.alive().filter((task) => isSession(task) && isUnmapped(task)),
+      'no user has its site account any more',
+    );
   }, CHECK_EVERY_MS).unref();
   signal.addEventListener('abort', () => clearInterval(timer));
+}
+
+/** The tasks that must end. Those that wait in the job queue are held there instead. */
+function tasksOfFormerUsers({ table, spec }: WatchDeps): Task[] {
+  const { linux } = spec();
+  if (linux?.formerUsers === undefined) return [];
+  const mustEnd = (task: Task): boolean =>
+    isSession(task) ||
+    task.record.application !== undefined ||
+    (linux.endsWorkOfFormerUsers === true && !task.record.queued);
+  return table.alive().filter((task) => isOfFormerUser(linux, task.record) && mustEnd(task));
 }

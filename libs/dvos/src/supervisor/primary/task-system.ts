@@ -9,6 +9,7 @@ import { serveGuestRequest } from '../guest-commands.js';
 import { Interactive } from '../interactive/interactive.js';
 import { StreamTable } from '../interactive/stream-table.js';
 import { TaskPorts } from '../network/task-ports.js';
+import { watchSessions } from '../people/account-sessions.js';
 import { OutputPacer } from '../people/output-pacer.js';
 import { adopt, joinHandlers } from './adoption.js';
 import { taskConsoles } from './consoles.js';
@@ -83,6 +84,7 @@ export class TaskSystem {
     const up = peers.all().filter(({ index }) => peers.isUp(index));
     await within(JOIN_WAIT_MS, Promise.all(up.map(({ index }) => nodes.join(index))));
     this.term.open();
+    watchSessions(this.parts);
     this.parts.onOpen?.();
     this.recovery.check();
   }
