@@ -348,7 +348,7 @@ describeWith('restic')('A backup', () => {
     let backup: string;
     beforeAll(async () => {
       await addImage();
-      await create('course', { dvos: 'linux', image: 'tools' });
+      await create('course', { dvos: 'linux', accounts: 'shared', image: 'tools' });
       backup = await backUp('course');
     });
 

@@ -93,7 +93,7 @@ async function measure(pids, run) {
 try {
   await stack.drvs('tenant', 'create', 'bench');
   await stack.drvs(
-    ...`drvm create bench --tenant bench --dvos linux --cpu 1 --memory 512Mi --disk ${Math.ceil(MIB / 1_000) + 1}Gi`.split(
+    ...`drvm create bench --tenant bench --dvos linux --accounts shared --cpu 1 --memory 512Mi --disk ${Math.ceil(MIB / 1_000) + 1}Gi`.split(
       ' ',
     ),
   );

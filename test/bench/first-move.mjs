@@ -54,7 +54,18 @@ async function measure(round) {
       (await Promise.all(nodes.map(isReady))).every(Boolean),
     );
     const size = ['--cpu', '2', '--memory', '1Gi', '--disk', '2Gi', '--nodes', nodes.join()];
-    await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
+    await stack.drvs(
+      'drvm',
+      'create',
+      'lab',
+      '--tenant',
+      'bench',
+      '--dvos',
+      'linux',
+      '--accounts',
+      'shared',
+      ...size,
+    );
     const task = { program: 'sleep', args: ['600'], node: nodes[0] };
     const { pid } = await stack.rest('POST', '/drvms/lab/processes', task);
     const [first, second] = [await timeMove(pid, nodes[1]), await timeMove(pid, nodes[0])];

@@ -22,7 +22,9 @@ const stack = await startStack(1);
 const ours = async (script) => numbersIn(await stack.drvs('run', 'lab', 'bash', '-c', `${NOW}; ${script}`));
 try {
   await stack.rest('POST', '/tenants', { name: 'bench' });
-  await stack.drvs(...'drvm create lab --tenant bench --dvos linux --cpu 2 --memory 1200Mi'.split(' '));
+  await stack.drvs(
+    ...'drvm create lab --tenant bench --dvos linux --accounts shared --cpu 2 --memory 1200Mi'.split(' '),
+  );
   const both = `${LATENCY}; ${arrayOf(300)}`;
   const env = { ...process.env, SCHEDULER_PARAMETERS: 'batch_sched_delay=0,sched_min_interval=0' };
   const [own, slurms] = [

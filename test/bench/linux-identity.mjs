@@ -62,6 +62,7 @@ async function createDrvm(stack) {
     name: 'lab',
     tenant: 'bench',
     dvos: 'linux',
+    accounts: 'shared',
     nodes: NODES,
     cpu: 2,
     memoryMiB: 2_048,

@@ -23,7 +23,7 @@ const stack = await startStack(2);
 const seconds = (script) => timeScript(stack, script);
 try {
   await seconds(`drvs tenant create bench
-    drvs drvm create lab --tenant bench --dvos linux --cpu 2 --memory ${2 * (MIB + 512)}Mi --nodes node1,node2
+    drvs drvm create lab --tenant bench --dvos linux --accounts shared --cpu 2 --memory ${2 * (MIB + 512)}Mi --nodes node1,node2
     drvs run --detach --node node1 lab /usr/bin/python3 -c '${GUEST}' >pid
     drvs run lab /bin/sh -c 'until test -e ready; do sleep 0.2; done'`);
   const before = usedMiB();

@@ -123,7 +123,18 @@ try {
   const counts = { moved: 0, stayed: 0, lost: 0 };
   for (const step of process.argv.includes('--quick') ? ['restore'] : Object.keys(STEPS)) {
     // A new DRVM for each step, as a supervisor that keeps crashing is not restarted for ever.
-    await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
+    await stack.drvs(
+      'drvm',
+      'create',
+      'lab',
+      '--tenant',
+      'bench',
+      '--dvos',
+      'linux',
+      '--accounts',
+      'shared',
+      ...size,
+    );
     drvmId = (await get('/drvms/lab')).id;
     await stack.drvs(
       'cp',

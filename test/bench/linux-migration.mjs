@@ -126,7 +126,18 @@ try {
     '--nodes',
     nodes.join(),
   ];
-  await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
+  await stack.drvs(
+    'drvm',
+    'create',
+    'lab',
+    '--tenant',
+    'bench',
+    '--dvos',
+    'linux',
+    '--accounts',
+    'shared',
+    ...size,
+  );
   const { id } = await stack.rest('GET', '/drvms/lab');
   const home = join(stack.folder, 'data/pool/drvms', id, 'home');
   const reported = [];

@@ -35,7 +35,18 @@ async function run(ranks, numbers) {
 try {
   await stack.drvs('tenant', 'create', 'bench');
   const size = ['--cpu', '1.5', '--memory', '1536Mi', '--disk', '3Gi', '--nodes', 'node1,node2,node3'];
-  await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
+  await stack.drvs(
+    'drvm',
+    'create',
+    'lab',
+    '--tenant',
+    'bench',
+    '--dvos',
+    'linux',
+    '--accounts',
+    'shared',
+    ...size,
+  );
   await stack.drvs(
     'cp',
     fileURLToPath(new URL('../support/mpi-squares.c', import.meta.url)),

@@ -51,7 +51,9 @@ await using resources = new AsyncDisposableStack();
 const site = await startSite(resources);
 const drvs = (line) => site.drvs(...line.split(' '));
 await drvs('tenant create bench');
-await drvs('drvm create lab --tenant bench --dvos linux --nodes node1,node2 --cpu 1.8 --memory 1600Mi');
+await drvs(
+  'drvm create lab --tenant bench --dvos linux --accounts shared --nodes node1,node2 --cpu 1.8 --memory 1600Mi',
+);
 const { pid } = await site.rest('POST', 'drvms/lab/processes', { program, args, node: 'node1' });
 await startPeer(site.nodes);
 await soon(

@@ -148,7 +148,18 @@ try {
   group.set({ cpuMilli: CPU_MILLI });
   await stack.drvs('tenant', 'create', 'bench');
   const size = ['--cpu', `${CPU_MILLI}m`, '--memory', '1Gi', '--nodes', '1'];
-  await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
+  await stack.drvs(
+    'drvm',
+    'create',
+    'lab',
+    '--tenant',
+    'bench',
+    '--dvos',
+    'linux',
+    '--accounts',
+    'shared',
+    ...size,
+  );
   const { id } = await stack.rest('GET', '/drvms/lab');
   await stack.drvs('cp', '-r', SOURCES, 'lab:/home/native');
   await compareStarts(join('/run/drvs', scopeOf('node1', agent), id));

@@ -47,7 +47,7 @@ try {
   await timeScript(
     stack,
     `drvs tenant create bench
-    drvs drvm create lab --tenant bench --dvos linux --cpu 1 --memory ${MIB + 256}Mi --nodes node1
+    drvs drvm create lab --tenant bench --dvos linux --accounts shared --cpu 1 --memory ${MIB + 256}Mi --nodes node1
     drvs run --detach lab /usr/bin/python3 -c '${GUEST}' >pid
     until test -e data/pool/drvms/*/home/ready; do sleep 0.2; done; sync -f .`,
   );

@@ -12,7 +12,7 @@ const ROOT = join(import.meta.dirname, '../..');
 const NODES = ['node1', 'node2'];
 const [MOVES, SUSPENSIONS] = process.argv.includes('--quick') ? [1, 1] : [15, 5];
 
-async function startGuest(stack) {
+async function startGuest(stack, side) {
   /** @returns how long the operation took, in ms */
   async function operate(path, body = {}) {
     const began = performance.now();
@@ -29,6 +29,8 @@ async function startGuest(stack) {
     name: 'lab',
     tenant: 'bench',
     dvos: 'linux',
+    // The release has only that, and no such field.
+    accounts: side === 0 ? 'shared' : undefined,
     nodes: NODES,
     cpu: 2,
     memoryMiB: 1_024,

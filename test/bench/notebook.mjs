@@ -91,7 +91,7 @@ try {
   const { password } = await drvs('user create ana --tenant bench --role member');
   await drvs('environment build plots matplotlib-base --tenant bench');
   await drvs(
-    `drvm create lab --tenant bench --dvos linux --cpu ${availableParallelism()} --memory 2Gi --environment plots`,
+    `drvm create lab --tenant bench --dvos linux --accounts shared --cpu ${availableParallelism()} --memory 2Gi --environment plots`,
   );
   const { packages } = await drvs('environment show plots');
   execFileSync('micromamba', [

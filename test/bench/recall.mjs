@@ -48,7 +48,7 @@ try {
   await drvs('node inventory node1 set cpu.ratio=12');
   for (const name of ['busy', 'idle']) {
     await drvs(`tenant create ${name}`);
-    await drvs(`drvm create ${name} --tenant ${name} --dvos linux --cpu 2 --memory 1500Mi`);
+    await drvs(`drvm create ${name} --tenant ${name} --dvos linux --accounts shared --cpu 2 --memory 1500Mi`);
   }
   await drvs('job policy idle --lend-idle 5m');
   const job = await submit('busy', '--qos=preemptible --mem=1100', HOLDER);

@@ -106,7 +106,7 @@ try {
   sshd = spawn(SSHD, ['-D', '-f', '/dev/null', '-h', file('key'), ...settings.map((each) => `-o${each}`)]);
   bare = fork(new URL('peers/ssh2-sftp.mjs', import.meta.url), [barePort, file('key')]);
   await seconds(
-    `drvs drvm create lab --tenant bench --dvos linux --cpu 1 --memory 1Gi --disk 8Gi; head -c ${MIB}M /dev/urandom >large; sync large`,
+    `drvs drvm create lab --tenant bench --dvos linux --accounts shared --cpu 1 --memory 1Gi --disk 8Gi; head -c ${MIB}M /dev/urandom >large; sync large`,
   );
   console.log(
     `the first command, which starts the login task: ${Math.round(1_000 * (await seconds('ssh -F config drvs true')))} ms`,

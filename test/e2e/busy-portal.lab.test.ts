@@ -62,6 +62,7 @@ describeAsRoot('A full, busy site in the portal', () => {
         name: 'idle',
         tenant: 'quimica',
         dvos: 'linux',
+        accounts: 'shared',
         cpu: 2,
         memoryMiB: 2 * LENDER_MIB,
         nodes: NODES,

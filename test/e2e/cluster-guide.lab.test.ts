@@ -95,7 +95,7 @@ describeAsRoot('A cluster in network namespaces', () => {
 
     test('runs a DRVM over all nodes', async () => {
       await machines.sh(`drvs tenant create physics
-        drvs drvm create lab --tenant physics --cpu 0.9 --memory 900Mi --disk 3Gi --nodes node1,node2,node3
+        drvs drvm create lab --tenant physics --dvos mol --cpu 0.9 --memory 900Mi --disk 3Gi --nodes node1,node2,node3
         drvs run --node node3 lab /bin/sh -c 'echo hello > /home/greeting'`);
       expect(await machines.sh('drvs run --node node2 lab /bin/cat /home/greeting')).toBe('hello\n');
     });
@@ -186,7 +186,7 @@ END
             (await json('node list')).filter(({ probation }) => probation === 'passed').length === 3,
         );
         for (const [name, nodes] of Object.entries(DRVMS)) {
-          await machines.sh(`drvs drvm create ${name} --tenant physics --cpu 0.6 --memory 750Mi --disk 3Gi ${nodes}
+          await machines.sh(`drvs drvm create ${name} --tenant physics --dvos mol --cpu 0.6 --memory 750Mi --disk 3Gi ${nodes}
           node ${machines.folder}/head/0.1.0/apps/cli/dist/main.js cp data ${name}:/home/data`);
         }
         counter = await startCounter('plain', 'node2');

@@ -19,7 +19,9 @@ describeAsRoot('Drains of the primary fail no request', () => {
   afterAll(() => stack?.stop());
 
   test.each(['mol', 'linux'])('of a %s DRVM', async (dvos) => {
-    await drvs(`drvm create lab --tenant fisica --dvos ${dvos} --cpu 0.4 --memory 512Mi --nodes node1`);
+    await drvs(
+      `drvm create lab --tenant fisica --dvos ${dvos} --accounts shared --cpu 0.4 --memory 512Mi --nodes node1`,
+    );
     for (let round = 0; round < ROUNDS; round++) {
       await duringRequests(stack, 'lab', () => drvs('node drain node1'));
       await duringRequests(stack, 'lab', () => drvs('node restore node1'));

@@ -79,7 +79,7 @@ describeAsRoot('A software environment', () => {
       await stack.rest('PUT', 'settings/environments.pipIndex', { value: channel.pipIndex });
       await drvs('environment build stats tool=1 scripted --tenant fisica');
       await drvs(
-        'drvm create lab --tenant fisica --dvos linux --nodes 2 --cpu 0.8 --memory 768Mi --environment stats',
+        'drvm create lab --tenant fisica --dvos linux --accounts shared --nodes 2 --cpu 0.8 --memory 768Mi --environment stats',
       );
     });
     afterAll(async () => {

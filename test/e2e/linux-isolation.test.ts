@@ -100,7 +100,14 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       stack = await startLinuxStack(1, { DRVS_DEVICES });
       scope = scopeOf('node1', agentFolder());
       for (const [name, cpu] of Object.entries({ lab: 1, other: 1 })) {
-        await succeed(stack, 'drvms', { name, tenant: 'fisica', dvos: 'linux', cpu, memoryMiB: 416 });
+        await succeed(stack, 'drvms', {
+          name,
+          tenant: 'fisica',
+          dvos: 'linux',
+          accounts: 'shared',
+          cpu,
+          memoryMiB: 416,
+        });
         ids[name] = (await get(`drvms/${name}`)).id;
       }
       await putFile(

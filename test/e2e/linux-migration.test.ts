@@ -157,7 +157,9 @@ describeAsRoot('The migration of linux tasks', () => {
         execFileSync('mount', ['-t', 'tmpfs', '-o', 'noexec,nosuid,nodev,mode=711', 'tmpfs', folder]);
       }
       await stack.json(
-        ...words(`drvm create lab --tenant fisica --dvos linux --nodes ${NODES} --cpu 1.9 --memory 1920Mi`),
+        ...words(
+          `drvm create lab --tenant fisica --dvos linux --accounts shared --nodes ${NODES} --cpu 1.9 --memory 1920Mi`,
+        ),
       );
       drvmId = (await stack.rest('GET', 'drvms/lab')).body.id;
       for (const name of readdirSync(GUESTS))

@@ -77,8 +77,10 @@ describeAsRoot('A storage pool', () => {
       );
       await untilPools([true, true]);
       // The first is the primary, which must keep its pool.
-      const create = 'drvm create lab --tenant physics --dvos linux --nodes node1,node2';
-      await drvs(...`${create} --cpu 1 --memory 1Gi --disk 2Gi`.split(' '));
+      const create =
+        'drvm create lab --tenant physics --dvos linux --nodes node1,node2 --cpu 1 --memory 1Gi --disk 2Gi';
+      expect((await site.drvs(create)).stderr).toContain('MooseFS, which cannot keep personal homes private');
+      await site.succeed(`${create} --accounts shared`);
       folder = join(pool, 'drvms', (await site.drvm('lab')).id);
       await write('/home/thesis', 'chapter 1\n');
     });

@@ -46,6 +46,7 @@ describeAsRoot('Backups on real nodes', () =>
         name: 'lab',
         tenant: 'fisica',
         dvos: 'linux',
+        accounts: 'shared',
         image: 'base',
         cpu: 0.5,
         memoryMiB: 384,

@@ -59,7 +59,9 @@ describeWith('chromium', 'conda')('In the portal', () => {
         DRVS_DEVICES: `old=${folder}/old new=${folder}/new`,
       });
       await drvs('tenant create fisica');
-      await drvs('drvm create lab --tenant fisica --dvos linux --nodes node1 --cpu 0.4 --memory 512Mi');
+      await drvs(
+        'drvm create lab --tenant fisica --dvos linux --accounts shared --nodes node1 --cpu 0.4 --memory 512Mi',
+      );
       browser = await launchBrowser();
       page = await pageOf('sara', 'supra-admin');
     });

@@ -232,7 +232,7 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     });
 
     test('JupyterLab starts despite a broken package in ~/.local', async () => {
-      await drvs('drvm create own --tenant fisica --template aula');
+      await drvs('drvm create own --tenant fisica --template aula --accounts shared');
       await drvs('app open own jupyterlab');
       await drvs('app stop own jupyterlab');
       const breakIt = `folder=$(/.drvs/apps/jupyterlab/bin/python -m site --user-site); mkdir -p $folder

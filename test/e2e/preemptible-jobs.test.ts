@@ -62,6 +62,7 @@ describeAsRoot('A preemptible job', () => {
         name,
         tenant,
         dvos: 'linux',
+        accounts: 'shared',
         cpu: 2,
         memoryMiB: name === 'busy' ? 512 : 700,
       });

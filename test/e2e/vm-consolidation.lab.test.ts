@@ -30,7 +30,9 @@ describeOnNodes('Guests', 4, () => {
       );
       await pressKeys(stack, name, '+');
     }
-    await drvs('drvm create sleepy --tenant fisica --dvos linux --cpu 0.4 --memory 256Mi --nodes node1');
+    await drvs(
+      'drvm create sleepy --tenant fisica --dvos linux --accounts shared --cpu 0.4 --memory 256Mi --nodes node1',
+    );
     await startTask(stack, 'sleepy', ['sleep', '9999']);
   });
 

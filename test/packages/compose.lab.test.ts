@@ -196,7 +196,9 @@ describeAsRoot('Docker Compose', () => {
       expect(await nodesThatOffer('vm')).toEqual([]);
 
       await drvs('tenant allow physics linux');
-      await drvs('drvm create native --tenant physics --dvos linux --nodes 2 --cpu 1 --memory 1Gi');
+      await drvs(
+        'drvm create native --tenant physics --dvos linux --accounts shared --nodes 2 --cpu 1 --memory 1Gi',
+      );
       writeFileSync(server.path('/tmp/job.sh'), '#!/bin/sh\n#SBATCH --mem=64M -o result\necho $((6 * 7))\n');
       await drvs('job submit native - --wait < /tmp/job.sh');
       expect(await drvs('run native cat result')).toBe('42\n');

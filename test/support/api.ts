@@ -45,6 +45,9 @@ export async function startApi(databaseUrl: string, overrides: Partial<Config> =
     LOG_LEVEL: process.env.TEST_LOG_LEVEL ?? 'fatal',
   });
   const app = await createApp({ ...config, ...overrides });
+  // Most tests have nodes that run only `mol`. Those of the defaults unset this.
+  const data = { key: 'site.defaultDvos', value: 'mol' };
+  await app.get(Database).unrestricted.setting.createMany({ data, skipDuplicates: true });
   await app.listen(0, '127.0.0.1');
   const url = (await app.getUrl()).replace('[::1]', '127.0.0.1');
   const bootstrapFile = overrides.bootstrapFile ?? config.bootstrapFile ?? '';

@@ -43,6 +43,7 @@ export class Site {
     const api = await ApiProcess.on(databaseUrl, folder);
     await api.start();
     const site = new Site(folder, databaseUrl, api, (await api.bootstrap()).token, postgres);
+    await site.rest('PUT', 'settings/site.defaultDvos', { value: 'mol' });
     await site.rest('POST', 'tenants', { name: 'physics' });
     await site.rest('PUT', 'failures/settings', { mode: 'off' });
     await Promise.all(nodes.map((node) => site.startNode(node)));

@@ -146,6 +146,9 @@ export async function startStackFrom(checkout: string, args: string[], variables
     return { status: response.status, body: parsed as never };
   };
 
+  // Without the demo, a DRVM that names no kind is `mol` with or without root. A release before this setting refuses it.
+  if (args.includes('--no-demo')) await rest('PUT', 'settings/site.defaultDvos', { value: 'mol' });
+
   const look = async <T>(path: string): Promise<T> => {
     const { status, body } = await rest<T>('GET', path);
     if (status !== 200) throw new Error(`GET ${path} answered ${status}: ${JSON.stringify(body)}`);

@@ -47,7 +47,7 @@ async function startProgram() {
   }
   // Emulation can fail the burn-in check's limit on the clock.
   if (node.probation === 'failed') await drvs('node accept node1');
-  await drvs('drvm create lab --tenant physics --cpu 0.4 --memory 256Mi --disk 1Gi');
+  await drvs('drvm create lab --tenant physics --dvos mol --cpu 0.4 --memory 256Mi --disk 1Gi');
   writeFileSync(join(data, 'note'), 'kept');
   writeFileSync(join(data, 'loop.wasm'), binaryen.parseText(BUSY_LOOP).emitBinary());
   await drvs(`cp ${data}/note lab:/home/`);

@@ -61,7 +61,7 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
       await drvs('tenant create physics');
       await drvs('folder add /srv/software --tenant physics');
       await drvs(
-        'drvm create lab --tenant physics --dvos linux --nodes node1,node2 --cpu 1.8 --memory 1600Mi --disk 2Gi',
+        'drvm create lab --tenant physics --dvos linux --accounts shared --nodes node1,node2 --cpu 1.8 --memory 1600Mi --disk 2Gi',
       );
       for (const path of globSync(PROGRAMS, { cwd: ROOT }))
         await putFile(site, 'lab', `/home/${basename(path)}`, readFileSync(join(ROOT, path)));

@@ -190,10 +190,12 @@ export const DVOS_CAPABILITIES = {
 
 export type DvosKind = keyof typeof DVOS_CAPABILITIES;
 export const DvosKind = z.enum(Object.keys(DVOS_CAPABILITIES) as DvosKind[]);
-export const DEFAULT_DVOS = 'mol' satisfies DvosKind;
 
-/** @throws DrvsError InvalidInput for a kind that this version does not know */
-export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {
+/**
+ * @param kind a stored record that names none is of `mol`
+ * @throws DrvsError InvalidInput for a kind that this version does not know
+ */
+export function capabilitiesOf(kind = 'mol'): DvosCapabilities {
   if (Object.hasOwn(DVOS_CAPABILITIES, kind)) return DVOS_CAPABILITIES[kind as DvosKind];
   throw new DrvsError('InvalidInput', msg`there is no DVOS named ${kind}`, {
     field: 'dvos',

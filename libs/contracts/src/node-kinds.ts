@@ -13,6 +13,9 @@ export const NodeKind = z
   .describe('Whether a node runs DRVMs of one kind');
 export type NodeKind = z.infer<typeof NodeKind>;
 
+/** The note of a kind that an agent which has just started may yet offer. */
+export const STILL_TRYING = 'its programs are still being tried. Look again in a minute.';
+
 const NO_MIGRATION = 'Tasks of linux DRVMs cannot migrate here';
 
 /** @param notes of the node's inventory. One about a kind begins with its name and a colon. */

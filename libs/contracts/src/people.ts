@@ -6,6 +6,9 @@ import { DiskLimitMiB } from './personal-disk.js';
 export const AccountMode = z.enum(['shared', 'personal', 'site']);
 export type AccountMode = z.infer<typeof AccountMode>;
 
+/** Of a node whose pool is on MooseFS, which cannot keep personal homes private. */
+export const MOOSEFS_TRAIT = 'pool-type:moosefs';
+
 export const FIRST_PERSONAL_UID = 2_000;
 /** Of one DRVM, including retired ones. */
 export const MAX_ACCOUNTS = 5_000;

@@ -1,4 +1,4 @@
-import { DEFAULT_DVOS, DrvsError, DVOS_CAPABILITIES, msg } from '@drvs/contracts';
+import { DrvsError, DVOS_CAPABILITIES, msg } from '@drvs/contracts';
 
 /**
  * All that the planners let an administrator decide. Shares are of the capacity, 0 to 1. The thresholds are tuned
@@ -83,7 +83,7 @@ export const DEFAULT_POLICY: PlannerPolicy = {
   migration: {
     streamMbps: 1000,
     fixedSeconds: 0.05,
-    ...DVOS_CAPABILITIES[DEFAULT_DVOS].migration.cost,
+    ...DVOS_CAPABILITIES.mol.migration.cost,
     coreSecondsPerGiB: 6,
   },
 };

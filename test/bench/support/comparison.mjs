@@ -49,7 +49,7 @@ class Comparison {
       if (stack.drvm === drvm) continue;
       await stack.rest('PUT', '/settings/rateLimits.token', { value: null });
       await stack.rest('POST', '/tenants', { name: 'bench' });
-      await stack.drvs(...`drvm create lab --tenant bench --dvos linux ${drvm}`.split(' '));
+      await stack.drvs(...`drvm create lab --tenant bench --dvos linux --accounts shared ${drvm}`.split(' '));
       stack.drvm = drvm;
     }
     return this.#stacks;

@@ -51,6 +51,10 @@ export async function startStack(nodes, { portal = false, checkout = root } = {}
     if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
     return text === '' ? null : JSON.parse(text);
   };
+  // As in the releases before this setting, with which benchmarks compare.
+  const { items } = await rest('GET', '/settings');
+  if (items.some(({ key }) => key === 'site.defaultDvos'))
+    await rest('PUT', '/settings/site.defaultDvos', { value: 'mol' });
   return {
     url,
     token,

@@ -28,7 +28,7 @@ export class Ledger {
   static async create(site: Site) {
     await site.succeed('tenant allow physics linux');
     await site.succeed(
-      `drvm create ledger --tenant physics --dvos linux --nodes ${NODES} --cpu 2 --memory 1536Mi --disk 4Gi`,
+      `drvm create ledger --tenant physics --dvos linux --accounts shared --nodes ${NODES} --cpu 2 --memory 1536Mi --disk 4Gi`,
     );
     await site.succeed(`cp ${join(import.meta.dirname, 'ledger.py')} ledger:${PROGRAM}`);
     return new Ledger(site, join(site.folder, 'pool/drvms', (await site.drvm('ledger')).id, 'home'));

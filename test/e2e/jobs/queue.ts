@@ -9,7 +9,13 @@ export let home: string;
 
 export function setUpQueue(size) {
   beforeAll(async () => {
-    await succeed(stack, 'drvms', { name: 'lab', tenant: 'fisica', dvos: 'linux', ...size });
+    await succeed(stack, 'drvms', {
+      name: 'lab',
+      tenant: 'fisica',
+      dvos: 'linux',
+      accounts: 'shared',
+      ...size,
+    });
     home = `${stack.data}/pool/drvms/${(await drvm()).id}/home`;
   }, SLOW_MS);
   afterAll(() => operate(stack, 'DELETE', 'drvms/lab'), SLOW_MS);

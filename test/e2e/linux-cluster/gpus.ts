@@ -14,6 +14,7 @@ const create = (more) =>
     name: 'lab',
     tenant: 'fisica',
     dvos: 'linux',
+    accounts: 'shared',
     cpu: 0.4,
     memoryMiB: 512,
     ...more,

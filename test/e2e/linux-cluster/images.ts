@@ -171,6 +171,7 @@ export const imageTests = () =>
         name: 'lab',
         tenant,
         dvos: 'linux',
+        accounts: 'shared',
         image: 'tools',
         cpu: 1,
         memoryMiB: 640,

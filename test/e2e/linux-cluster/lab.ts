@@ -31,7 +31,7 @@ export function setUpStack(nodes = NODES.length) {
 
 /** node1 is its primary. */
 export function setUpLab() {
-  const create = 'drvm create lab --tenant fisica --dvos linux --nodes node1,node2,node3';
+  const create = 'drvm create lab --tenant fisica --dvos linux --accounts shared --nodes node1,node2,node3';
   beforeAll(() => stack.json(...words(`${create} --cpu 1.2 --memory 900Mi`)), SLOW_MS);
 }
 

@@ -54,7 +54,9 @@ export function pinnedTests() {
 
     beforeAll(async () => {
       await stack.json(
-        ...words('drvm create mixed --tenant fisica --dvos linux --nodes node4 --cpu 0.5 --memory 512Mi'),
+        ...words(
+          'drvm create mixed --tenant fisica --dvos linux --accounts shared --nodes node4 --cpu 0.5 --memory 512Mi',
+        ),
       );
       pool = join(stack.data, 'pool/drvms', (await stack.rest('GET', 'drvms/mixed')).body.id);
       const counter = readFileSync(join(ROOT, 'test/e2e/programs/migration/counter.py'));

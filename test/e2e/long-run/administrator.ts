@@ -25,7 +25,7 @@ export async function addLender() {
     await drvs(`node inventory ${node} set memory.reserved=${reserved - LENDER_SLICE_MIB}Mi`);
   }
   await drvs(
-    `drvm create idle --tenant quimica --dvos linux --cpu 2 --memory ${2 * LENDER_SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
+    `drvm create idle --tenant quimica --dvos linux --accounts shared --cpu 2 --memory ${2 * LENDER_SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
   );
   await drvs('job policy idle --lend-idle 100s');
 }

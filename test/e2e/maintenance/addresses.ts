@@ -31,7 +31,9 @@ export function addressTests() {
     );
 
     await setRange(ADDRESS, ADDRESS);
-    await sh('drvs drvm create other --tenant fisica --dvos linux --cpu 0.2 --memory 256Mi --on-demand');
+    await sh(
+      'drvs drvm create other --tenant fisica --dvos linux --accounts shared --cpu 0.2 --memory 256Mi --on-demand',
+    );
     expect(await refusalOf('drvm network other --address auto')).toContain(
       `all addresses from ${ADDRESS} to ${ADDRESS} are taken`,
     );
@@ -42,7 +44,7 @@ export function addressTests() {
     // Of the nodes, only node2 and node3 are in this network.
     const range = { first: '10.0.0.14', last: '10.0.0.14', prefixLength: 30, router: '10.0.0.13' };
     await sh(`drvs setting set network.addresses '${JSON.stringify(range)}'
-      drvs drvm create near --tenant fisica --dvos linux --cpu 0.2 --memory 256Mi --nodes node2
+      drvs drvm create near --tenant fisica --dvos linux --accounts shared --cpu 0.2 --memory 256Mi --nodes node2
       drvs drvm network near --address auto`);
     const targets = async () =>
       (await json('node drain node2 --dry-run')).drvms.find(({ name }) => name === 'near').to;

@@ -22,7 +22,7 @@ const fileOf = (name) => name.replaceAll(/\W/g, '');
 export function everydayTests() {
   beforeAll(async () => {
     await setRange(ADDRESS, NEIGHBOUR);
-    await sh(`drvs drvm create near --tenant fisica --dvos linux --cpu 1 --memory 512Mi --nodes node1
+    await sh(`drvs drvm create near --tenant fisica --dvos linux --accounts shared --cpu 1 --memory 512Mi --nodes node1
       drvs drvm network near --address auto --outbound ${ADDRESS}/32; drvs cp peer.py near:/home/`);
     await until(
       'the other DRVM has its address',

@@ -37,7 +37,7 @@ export async function createDrvm(name: string, image?: Buffer, nodes = NODES) {
     nodes,
     cpu: 4,
     memoryMiB: 1_536,
-    accounts: image && 'personal',
+    accounts: image ? 'personal' : 'shared',
   });
   const top = image ? '/home/shared' : '/home';
   const home = join(stack.data, 'pool/drvms', (await rest('GET', path)).id, top);

@@ -1,5 +1,5 @@
-import { DrvsError, msg, type TemplateView } from '@drvs/contracts';
-import { NewDrvm } from '../drvms/placement/drvm-request.js';
+import { DrvsError, type DvosKind, msg, type TemplateView } from '@drvs/contracts';
+import { NewDrvm, type SettledDrvm } from '../drvms/placement/drvm-request.js';
 import {
   changedTerms,
   hasEnd,
@@ -24,6 +24,7 @@ export function termsOf(
   tenantId: string,
   input: NewCourse,
   { name: template, body }: TemplateView,
+  defaultDvos: DvosKind,
 ): CourseTerms {
   const unsupported = UNSUPPORTED.find((field) => body[field] !== undefined);
   if (unsupported)
@@ -50,7 +51,7 @@ export function termsOf(
     tenantId,
     name,
     template,
-    request: body as Course['request'],
+    request: { dvos: defaultDvos, ...body } as Course['request'],
     perTeam,
     endsAt: hasEnd(lease) ? leaseColumns(lease, now).endsAt : null,
     keepSeconds: Math.max(MIN_KEEP_SECONDS, keepAndIdleColumns(lease).keepSeconds),
@@ -76,9 +77,16 @@ export function requireSameTerms(course: Course, input: NewCourse, template: Tem
   );
 }
 
+/** A course of an earlier release may name no kind. */
+export const dvosOf = ({ request }: Pick<Course, 'request'>): DvosKind =>
+  (request as { dvos?: DvosKind }).dvos ?? 'mol';
+
 /** Each DRVM of the course, named after the course until its seat gives it a name. */
-export function drvmRequestOf({ name, request }: CourseTerms): NewDrvm {
+export function drvmRequestOf({ name, request }: CourseTerms): SettledDrvm {
   // A course hands its files to the shared account.
-  const { lease: _, accounts: _accounts, ...body } = request as Record<string, unknown>;
-  return NewDrvm.parse({ ...body, name, onDemand: true });
+  const { lease: _, ...body } = request as Record<string, unknown>;
+  return {
+    ...NewDrvm.parse({ ...body, name, onDemand: true, accounts: 'shared' }),
+    dvos: dvosOf({ request }),
+  };
 }

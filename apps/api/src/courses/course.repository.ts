@@ -2,7 +2,6 @@ import {
   type CollectionView,
   type CourseMemberView,
   type CourseView,
-  DEFAULT_DVOS,
   DrvsError,
   msg,
   StaffRole,
@@ -10,6 +9,7 @@ import {
 import type { Prisma } from '../gen/client.js';
 import type { Transaction } from '../platform/database/database.js';
 import { byTenantReference } from '../platform/http/reference.js';
+import { dvosOf } from './course-terms.js';
 
 export const WITH_NAMES = {
   tenant: { select: { id: true, name: true } },
@@ -100,7 +100,7 @@ export async function courseViewOf(tx: Transaction, row: CourseRow): Promise<Cou
     template,
     group: group?.name ?? null,
     owner: row.owner?.name ?? null,
-    dvos: (row.request as { dvos?: string }).dvos ?? DEFAULT_DVOS,
+    dvos: dvosOf(row),
     perTeam,
     state: isOver(row) ? 'ended' : 'active',
     endsAt: endsAt?.toISOString() ?? null,

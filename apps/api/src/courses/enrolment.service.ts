@@ -28,6 +28,7 @@ import { Database, type Transaction } from '../platform/database/database.js';
 import { lockTenant } from '../platform/database/lock-tenant.js';
 import { sqlState, UNIQUE_VIOLATION } from '../platform/database/sql-state.js';
 import { errorSummary, noticeFields } from '../platform/http/error-summary.js';
+import { SiteService } from '../platform/settings/site.service.js';
 import {
   type CourseRow,
   courseRepository,
@@ -71,6 +72,7 @@ export class EnrolmentService {
     private readonly creation: DrvmCreationService,
     private readonly links: LinksService,
     private readonly audit: AuditService,
+    private readonly site: SiteService,
   ) {}
 
   /** For a course that exists with the same terms, this is `sync`. */
@@ -82,7 +84,8 @@ export class EnrolmentService {
     return this.#import(actor, teacher, { tenantId, name: input.name }, input, origin, async (course) => {
       if (course === null) {
         if (teacher) await requireMayCreate(this.database.unrestricted, teacher, template);
-        return { ...termsOf(tenantId, input, template), ownerId: teacher?.userId ?? null };
+        const { defaultDvos } = await this.site.defaultDvos();
+        return { ...termsOf(tenantId, input, template, defaultDvos), ownerId: teacher?.userId ?? null };
       }
       if (teacher === null) return requireSameTerms(course, input, template);
       if (course.ownerId === teacher.userId)

@@ -1,6 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { clusterSnapshot } from '../drvms/placement/cluster-snapshot.js';
-import { type NewDrvm, placementRequestOf, withoutNodes } from '../drvms/placement/drvm-request.js';
+import { placementRequestOf, type SettledDrvm, withoutNodes } from '../drvms/placement/drvm-request.js';
 import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../drvms/placement/on-demand.js';
 import { requireEnvironment } from '../drvms/state/drvm-environment.js';
 import { withPinnedImage } from '../drvms/state/drvm-image.js';
@@ -21,7 +21,7 @@ export async function roomFor(
   tx: Transaction,
   actor: Actor,
   tenantId: string,
-  request: NewDrvm,
+  request: SettledDrvm,
 ): Promise<() => void> {
   const tenant = await tx.tenant.findUniqueOrThrow({ where: { id: tenantId } });
   await requireAllowedDvos(tx, actor, tenant, request.dvos);

@@ -2,6 +2,7 @@
 import type { RouteBody } from '@drvs/client';
 import { defaultDisk } from '../commands/placement-options.js';
 import { parseChanges } from '../commands/policy.js';
+import { noteWarnings } from '../commands/warnings.js';
 import { bodyOf, Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
 import { keyOf, toApi } from './amounts.js';
@@ -9,7 +10,7 @@ import type { Change } from './changes.js';
 import type { ClusterFile, Department, Drvm, Policy, Template } from './cluster-file.js';
 import type { Current } from './current.js';
 
-const FIXED = ['dvos', 'image', 'guests', 'replicas', 'onDemand'];
+const FIXED = ['dvos', 'accounts', 'image', 'guests', 'replicas', 'onDemand'];
 
 /** @throws Failure InvalidInput, before anything is changed */
 export function requirePossible(change: Change, file: ClusterFile, { cluster }: Current): void {
@@ -32,6 +33,12 @@ export function requirePossible(change: Change, file: ClusterFile, { cluster }: 
   if (action === 'create' && !has('template') && !(has('cpu') && has('memory')))
     refuse(undefined, `the new DRVM ${name} has no size`, 'Give it cpu and memory, or a template.');
   const fixed = action === 'change' ? differences.find(({ key }) => FIXED.includes(key)) : undefined;
+  if (fixed?.key === 'accounts' && fixed.from === 'shared' && fixed.to === 'personal')
+    refuse(
+      fixed.key,
+      `${name} has a shared account, and a file does not convert it`,
+      `Run \`drvs account convert ${name}\` first, which stops it.`,
+    );
   if (fixed)
     refuse(
       fixed.key,
@@ -146,6 +153,7 @@ async function createDrvm(shell: Shell, { department, name }: Change, wanted: Dr
         template: await idOf(shell, department, template),
         body,
       }));
+  noteWarnings(shell, created);
   if ('operation' in created) await shell.follow(created.operation);
 }
 

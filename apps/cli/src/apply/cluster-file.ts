@@ -1,5 +1,5 @@
 /** The file of `drvs apply`: its schema, and the lines that its errors name. Amounts are read as on the command line. */
-import { GuestHardware, PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
+import { AccountMode, GuestHardware, PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
 import {
   decodeText,
   InputError,
@@ -71,6 +71,7 @@ const Drvm = z.strictObject({
   nodes: quoted(z.int().min(1)).optional(),
   owner: z.string().nullable().optional(),
   dvos: z.string().optional(),
+  accounts: AccountMode.optional(),
   image: z.string().optional(),
   guests: quoted(z.int().min(1)).optional(),
   shutdownSeconds: quoted(ShutdownSeconds).optional(),

@@ -85,6 +85,7 @@ function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
     nodes: slices.length,
     owner: view.owner,
     dvos: view.dvos,
+    accounts: view.dvos === 'linux' ? (view.accounts ?? 'shared') : undefined,
     image: view.image?.split('@')[0],
     ...(view.guests && {
       guests: view.guests,
@@ -98,11 +99,10 @@ function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
   };
 }
 
-/** Left out of an export where a DRVM has them. */
+/** Left out of an export where a DRVM has them. The default kind differs between sites, so it is always written. */
 const DEFAULTS: Readonly<Record<string, unknown>> = {
   network: 0,
   owner: null,
-  dvos: 'mol',
   replicas: 1,
   shutdownSeconds: DEFAULT_SHUTDOWN_SECONDS,
   onDemand: false,

@@ -5,6 +5,7 @@ import { Failure, usage } from '../failure.js';
 import { readInputFile } from '../input-file.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
+import { noteWarnings } from './warnings.js';
 
 /** As many as the API makes together. */
 const MAX_BATCH_SIZE = 500;
@@ -92,6 +93,10 @@ function requireBound(count: number): void {
 export async function createBatch(shell: Shell, batch: Batch, wait: boolean): Promise<void> {
   const { api } = shell;
   const { items } = await api.post('/drvms/batch', { body: batch });
+  noteWarnings(
+    shell,
+    items.find(({ warnings }) => warnings),
+  );
   const progress = shell.progress();
   const results: BatchItem[] = [];
   try {

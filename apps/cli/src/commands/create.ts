@@ -16,6 +16,7 @@ import {
   type PlacementOptions,
   placementBody,
 } from './placement-options.js';
+import { noteWarnings } from './warnings.js';
 
 /** A waiting request is polled this often, by whoever stays at the terminal. */
 const POLL_INTERVAL_MS = 2_000;
@@ -38,7 +39,10 @@ interface CreateOptions extends PlacementOptions, LeaseOptions {
 export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
   addPlacementOptions(command, shell)
-    .option('--dvos <kind>', 'its operating system: mol (default), batch, linux or vm')
+    .option(
+      '--dvos <kind>',
+      "its operating system: linux, vm, mol or batch (default: the site's, which is linux on a new one)",
+    )
     .option(
       '--image <image>',
       'its root file system or disk, from `drvs image list`; --dvos is then linux by default',
@@ -50,7 +54,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .addOption(
       new Option(
         '--accounts <mode>',
-        'personal gives each person a private home, and site their home on the nodes; --dvos is then linux by default',
+        'personal: a private home for each person; site: their home on the nodes; shared: one account for all (default: personal, and shared with --owner); --dvos is then linux by default',
       ).choices(AccountMode.options),
     )
     .option('--owner <user>', 'make it private to this user')
@@ -109,6 +113,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         ? api.post('/drvms', { body: body as RouteBody<'post', '/drvms'> })
         : api.post('/templates/{template}/drvms', { template: options.template, body }));
       noteLease(shell, options);
+      noteWarnings(shell, created);
       if ('steps' in created) return shell.result(created, renderDrvmPlan);
       if ('waiting' in created && (options.queue || options.wait === false))
         return shell.result(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);

@@ -28,7 +28,7 @@ const systemOf = ({ dvos, image, environment, applications }: TemplateOptions) =
 const addTemplateOptions = (shell: Shell, command: Command): Command =>
   addPlacementOptions(command, shell)
     .option('--description <text>', 'a description of the template')
-    .option('--dvos <kind>', 'the operating system: mol (default), batch, linux or vm')
+    .option('--dvos <kind>', "the operating system: linux, vm, mol or batch (default: the site's)")
     .option('--image <image>', 'the root file system; implies --dvos linux')
     .option('--environment <name>', 'the software, from `drvs environment list`; implies --dvos linux')
     .option(

@@ -16,6 +16,8 @@ export const SiteView = z
     maintenanceAt: Timestamp.nullable().describe(
       'The next scheduled drain of a node, if it is within a week',
     ),
+    defaultDvos: z.enum(['linux', 'mol']).describe('The kind of a DRVM whose creation names none'),
+    lacksLinux: z.boolean().describe('The default kind is mol only because no node offers linux'),
     teaches: z.boolean().describe('The caller is staff of a course, or may create one within a course quota'),
     usesJobs: z.boolean().describe("The caller reaches a linux DRVM, other than a restricted member's own"),
   })

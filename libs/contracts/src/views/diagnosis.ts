@@ -18,6 +18,7 @@ export const Finding = z.object({
     'database',
     'redis',
     'course-accounts',
+    'shared-accounts',
     'backups',
     'images',
     'pool-capacity',

@@ -69,7 +69,11 @@ export const DrvmView = z.object({
 export type DrvmView = z.infer<typeof DrvmView>;
 export type DrvmState = DrvmView['state'];
 
-export const DrvmOperationView = z.object({ operation: OperationView, drvm: DrvmView });
+export const DrvmOperationView = z.object({
+  operation: OperationView,
+  drvm: DrvmView,
+  warnings: z.array(z.string()).optional().describe('Of a creation: why it does not get the usual kind'),
+});
 
 export const DrvmRulesView = z.object({
   drvm: z.string(),

@@ -26,6 +26,7 @@ export const PlanView = z.object({
     .object({ cpus: z.int(), memoryMiB: z.int() })
     .optional()
     .describe('Of the creation of a linux DRVM: the most that a job could get on one node'),
+  warnings: z.array(z.string()).optional().describe('Of a creation: why it would not get the usual kind'),
   gain: z.record(z.string(), z.number()),
   cost: z.record(z.string(), z.number()),
   rejected: z.array(z.object({ what: z.string(), rule: z.string(), reason: z.string() })),

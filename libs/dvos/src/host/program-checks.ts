@@ -18,8 +18,6 @@ import { compareVersions } from './tested-versions.js';
 
 const RUN_TIMEOUT_MS = 30_000;
 
-export const STILL_TRYING = 'its programs are still being tried. Look again in a minute.';
-
 export class ProgramChecks {
   /** The copies that a program had when it last ran. */
   readonly #passed = new Map<ProgramName, string>();

@@ -1,6 +1,6 @@
 import { capabilitiesOf, GuestOptions } from '@drvs/contracts';
 import { z } from 'zod';
-import { NewDrvm } from '../../drvms/placement/drvm-request.js';
+import { NewDrvm, type SettledDrvm } from '../../drvms/placement/drvm-request.js';
 import { ceilingOf } from '../../drvms/state/container-spec.js';
 import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
 import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
@@ -125,20 +125,21 @@ export async function relatedSettingsOf(
 }
 
 /** Placement rules are dropped on another cluster and when nodes are chosen; the ceiling, when the size changes. */
-export function requestFrom(definition: Definition, overrides: Overrides, isForeign: boolean): NewDrvm {
+export function requestFrom(definition: Definition, overrides: Overrides, isForeign: boolean): SettledDrvm {
   const isResized = (overrides.cpu ?? overrides.memoryMiB ?? overrides.diskGiB) !== undefined;
-  return NewDrvm.parse({
+  // A backup names neither where they are `mol` and `shared`, whatever this site's defaults are.
+  const dvos = NewDrvm.shape.dvos.parse(definition.request.dvos) ?? 'mol';
+  const request = NewDrvm.parse({
     name: definition.name,
     tenant: definition.tenant,
+    accounts: 'shared',
     ...definition.request,
     // Earlier versions recorded replicas for a DVOS that keeps none.
-    ...(capabilitiesOf(NewDrvm.shape.dvos.parse(definition.request.dvos)).replicas ||
-    definition.request.guests
-      ? {}
-      : { replicas: 1 }),
+    ...(capabilitiesOf(dvos).replicas || definition.request.guests ? {} : { replicas: 1 }),
     ...(isForeign || overrides.nodes !== undefined ? {} : definition.placement),
     ...(isResized ? { ceiling: undefined } : {}),
     ...(overrides.replicas === 1 ? { replicate: undefined } : {}),
     ...overrides,
   });
+  return { ...request, dvos };
 }

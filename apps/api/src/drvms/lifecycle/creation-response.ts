@@ -1,17 +1,14 @@
-import { DrvmOperationView, type DrvmView, type OperationView, PlanView, WaitingView } from '@drvs/contracts';
+import { DrvmOperationView, PlanView, WaitingView } from '@drvs/contracts';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import type { EndpointDescription } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import type { NewDrvm } from '../placement/drvm-request.js';
-import type { DrvmCreationService } from './drvm-creation.service.js';
+import type { Created, DrvmCreationService } from './drvm-creation.service.js';
 import type { QueueService } from './queue.service.js';
 
-export type CreationResponse =
-  | PlanView
-  | { operation: OperationView; drvm: DrvmView }
-  | { waiting: WaitingView };
+export type CreationResponse = PlanView | Created | { waiting: WaitingView };
 
 /** The responses of a creation, for any kind of request. */
 export const CREATION_RESPONSES = {

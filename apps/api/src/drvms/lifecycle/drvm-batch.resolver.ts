@@ -37,6 +37,8 @@ class CreatedDrvm {
   @Field(() => ID) operationId!: string;
   @Field(() => ID) drvmId!: string;
   @Field() name!: string;
+  @Field(() => [String], { nullable: true, description: 'Why it does not get the usual kind' })
+  warnings?: string[];
 }
 
 /** Many DRVMs at once; what is asked of each is read only where somebody asks for it. */
@@ -59,7 +61,7 @@ export class DrvmBatchResolver {
   ): Promise<CreatedDrvm[]> {
     const request = NewDrvms.parse(withoutNulls({ tenant, drvms: drvms.map(requestParts) }));
     const made = await this.creation.createMany(actor, request);
-    return made.map(({ operationId, drvm }) => ({ operationId, drvmId: drvm.id, name: drvm.name }));
+    return made.map(({ drvm, ...others }) => ({ ...others, drvmId: drvm.id, name: drvm.name }));
   }
 
   @ResolveField(() => Drvm)

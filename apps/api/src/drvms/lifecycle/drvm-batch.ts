@@ -2,7 +2,7 @@ import { DrvsError, msg } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
 import { type Named } from '../../identity/users/department-users.js';
-import { NewDrvm } from '../placement/drvm-request.js';
+import { NewDrvm, type SettledDrvm } from '../placement/drvm-request.js';
 import { takeFrom } from '../placement/on-demand.js';
 import type { BackupWork } from '../state/backup-work.js';
 
@@ -32,7 +32,7 @@ export const NewDrvms = z.strictObject({
 export type NewDrvms = z.infer<typeof NewDrvms>;
 
 export interface BatchMember {
-  input: NewDrvm;
+  input: SettledDrvm;
   request: PlacementRequest;
   owner?: Named;
   /** It gets the files of a backup. */

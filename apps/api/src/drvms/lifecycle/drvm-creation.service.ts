@@ -31,12 +31,15 @@ import {
 } from '../../platform/database/sql-state.js';
 import { administersDrvms, personOf } from '../../platform/grants/drvm-access.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
+import { SiteService } from '../../platform/settings/site.service.js';
 import { claimedPlan } from '../placement/candidate-store.js';
 import { type ChecksummedNode, clusterSnapshot } from '../placement/cluster-snapshot.js';
+import { warningsField, withDefaults } from '../placement/drvm-defaults.js';
 import {
   NewDrvm,
   placementRequestOf,
   planViewOf,
+  type SettledDrvm,
   tenantAsked,
   withoutNodes,
 } from '../placement/drvm-request.js';
@@ -98,9 +101,10 @@ function candidateOvertaken(cause: unknown): DrvsError {
 
 const deviceTypesOf = ({ devices = [] }: PlacementRequest): string[] => devices.map(({ type }) => type);
 
-interface Created {
+export interface Created {
   operation: OperationView;
   drvm: DrvmView;
+  warnings?: string[];
 }
 
 /** The backup that a new DRVM is made from, and the owner that it keeps. */
@@ -116,6 +120,7 @@ type WhatWasSeen = [seen: readonly ChecksummedNode[], affinities: Affinities, na
 export interface CreatedDrvm {
   operationId: string;
   drvm: DrvmView;
+  warnings?: string[];
 }
 
 /** Plans new DRVMs, allocates their resources, and accepts the operations that build them. */
@@ -124,6 +129,7 @@ export class DrvmCreationService {
   constructor(
     private readonly database: Database,
     private readonly operations: OperationsService,
+    private readonly site: SiteService,
   ) {}
 
   /** Where it would be placed now; nothing is changed. */
@@ -132,7 +138,9 @@ export class DrvmCreationService {
     return this.#plan(actor, input);
   }
 
-  async #plan(actor: Actor, input: NewDrvm): Promise<PlanView> {
+  async #plan(actor: Actor, asked: NewDrvm): Promise<PlanView> {
+    const site = await this.site.defaultDvos();
+    const input = withDefaults(asked, site);
     const tenant = await this.#tenantFor(actor, input);
     const [owner] = await this.#ownersOf(tenant, [input]);
     await withPinnedImage(this.database.unrestricted, tenant, input);
@@ -147,12 +155,11 @@ export class DrvmCreationService {
         await this.#requireQuota(tx, tenant.id, [{ input, request }]);
         await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
         const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
-        return planViewOf(
-          place(actor, { input, request }, snapshot),
-          input,
-          snapshot,
-          seesWholeCluster(actor),
-        );
+        const plan = place(actor, { input, request }, snapshot);
+        return {
+          ...planViewOf(plan, input, snapshot, seesWholeCluster(actor)),
+          ...warningsField(asked, site),
+        };
       })
       .catch(async (error: unknown) => {
         throw await withHostNotes(this.database.unrestricted, error, input.dvos);
@@ -187,11 +194,13 @@ export class DrvmCreationService {
   }
 
   async #create(actor: Actor, asked: NewDrvm, restore?: Restore): Promise<Created> {
-    const tenant = await this.#tenantFor(actor, asked);
-    const [owner = restore?.owner] = await this.#ownersOf(tenant, [asked]);
-    const input = await withPinnedImage(this.database.unrestricted, tenant, asked);
-    // That of a backup may still be being rebuilt.
+    const site = await this.site.defaultDvos();
+    const settled = withDefaults(asked, site);
+    const tenant = await this.#tenantFor(actor, settled);
+    const [owner = restore?.owner] = await this.#ownersOf(tenant, [settled]);
+    const input = await withPinnedImage(this.database.unrestricted, tenant, settled);
     await requireAccounts(this.database.unrestricted, actor, input);
+    // That of a backup may still be being rebuilt.
     if (!restore) await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
@@ -200,13 +209,14 @@ export class DrvmCreationService {
       // A candidate is what was chosen: when it is overtaken no other one takes its place.
       const isLast = attempt >= OPTIMISTIC_PLANS || input.candidate !== undefined;
       try {
-        return await this.#tryCreate(
+        const created = await this.#tryCreate(
           actor,
           tenant,
           { input, request, owner, restore: restore?.work },
           affinities,
           isLast,
         );
+        return { ...created, ...warningsField(asked, site) };
       } catch (error) {
         if (!isOvertaken(error)) throw await withHostNotes(this.database.unrestricted, error, input.dvos);
         if (isLast) throw input.candidate === undefined ? error : candidateOvertaken(error);
@@ -312,8 +322,10 @@ export class DrvmCreationService {
    */
   async createMany(actor: Actor, input: NewDrvms): Promise<CreatedDrvm[]> {
     requirePermission(actor, 'drvm:write');
-    const members = input.drvms.map((one): BatchMember => {
-      const member = NewDrvm.parse({ ...one, tenant: input.tenant });
+    const site = await this.site.defaultDvos();
+    const asked = input.drvms.map((one) => NewDrvm.parse({ ...one, tenant: input.tenant }));
+    const members = asked.map((one): BatchMember => {
+      const member = withDefaults(one, site);
       return { input: member, request: placementRequestOf(member) };
     });
     const tenant = await this.#tenantFor(actor, ...members.map(({ input }) => input));
@@ -321,14 +333,23 @@ export class DrvmCreationService {
     for (const [index, member] of members.entries()) {
       member.owner = owners[index];
       member.input = await withPinnedImage(this.database.unrestricted, tenant, member.input);
-      await requireAccounts(this.database.unrestricted, actor, member.input);
       await requireEnvironment(this.database.unrestricted, tenant, member.input);
     }
+    // Each check reads all nodes.
+    const alike = Map.groupBy(members, ({ input: { dvos, accounts, nodes } }) =>
+      [dvos, accounts, nodes].join(),
+    );
+    for (const [first] of alike.values())
+      await requireAccounts(this.database.unrestricted, actor, first!.input);
     for (let attempt = 0; ; attempt++) {
       const isLast = attempt >= OPTIMISTIC_PLANS;
       try {
         const made = await this.#tryCreateMany(actor, tenant, members, isLast);
-        return made.map(({ operation, drvm }) => ({ operationId: operation.id, drvm }));
+        return made.map(({ operation, drvm }, index) => ({
+          operationId: operation.id,
+          drvm,
+          ...warningsField(asked[index]!, site),
+        }));
       } catch (error) {
         if (isOvertaken(error) && !isLast) continue;
         const { dvos } = (members.find(({ request }) => request.host) ?? members[0]!).input;
@@ -368,7 +389,7 @@ export class DrvmCreationService {
   }
 
   /** @throws DrvsError NotAllowed if the tenant may not have one of these kinds */
-  async #tenantFor(actor: Actor, ...inputs: NewDrvm[]): Promise<CreationTenant> {
+  async #tenantFor(actor: Actor, ...inputs: SettledDrvm[]): Promise<CreationTenant> {
     const tenant = await readTenant(this.database, actor, tenantAsked(actor, inputs[0]!));
     for (const dvos of new Set(inputs.map((input) => input.dvos)))
       await requireAllowedDvos(this.database.unrestricted, actor, tenant, dvos);

@@ -1,4 +1,4 @@
-import { DrvmView, OperationView, type Page } from '@drvs/contracts';
+import { DrvmOperationView, DrvmView, OperationView, type Page } from '@drvs/contracts';
 import { Delete, Get, Param, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -60,7 +60,9 @@ export class DrvmsController {
   @Endpoint({
     summary: 'Create several DRVMs of a tenant, all or none; each has its own operation',
     status: 202,
-    response: listResponse(z.object({ operationId: z.string(), drvm: DrvmView })),
+    response: listResponse(
+      z.object({ operationId: z.string(), ...DrvmOperationView.omit({ operation: true }).shape }),
+    ),
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
   })

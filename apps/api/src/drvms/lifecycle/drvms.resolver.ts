@@ -77,8 +77,12 @@ export class DrvmsResolver {
 
   @Mutation(() => DrvmOperation)
   async createDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<DrvmOperation> {
-    const { drvm, operation } = await this.creation.create(actor, newDrvm(input));
-    return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation: operationObject(operation) };
+    const { drvm, operation, warnings } = await this.creation.create(actor, newDrvm(input));
+    return {
+      drvm: await this.reads.requireDrvm(actor, drvm.id),
+      operation: operationObject(operation),
+      warnings,
+    };
   }
 
   @Mutation(() => Plan, { description: 'Where it would be placed now; nothing is changed' })

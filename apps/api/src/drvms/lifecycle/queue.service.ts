@@ -1,11 +1,4 @@
-import {
-  type DrvmView,
-  DrvsError,
-  msg,
-  type OperationView,
-  requireFeature,
-  type WaitingView,
-} from '@drvs/contracts';
+import { DrvsError, msg, requireFeature, type WaitingView } from '@drvs/contracts';
 import { fairOrder, type PlacementRefusal, type WaitingDemand } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma, WaitingRequest } from '../../gen/client.js';
@@ -26,11 +19,13 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
-import { NewDrvm, requireReplicas } from '../placement/drvm-request.js';
+import { SiteService } from '../../platform/settings/site.service.js';
+import { withDefaults } from '../placement/drvm-defaults.js';
+import { NewDrvm, requireReplicas, type SettledDrvm } from '../placement/drvm-request.js';
 import { vmSpecAsked } from '../placement/guest-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { devicesAsked } from '../placement/placement-terms.js';
-import { DrvmCreationService } from './drvm-creation.service.js';
+import { type Created, DrvmCreationService } from './drvm-creation.service.js';
 import { afterRefusal, isDue, isHolding, type WaitingTurn } from './queue-rule.js';
 
 const POLL_INTERVAL_MS = 2_000;
@@ -44,8 +39,6 @@ const DUE_REQUESTS = {
   name: 'due-requests',
   text: `SELECT 1 FROM waiting_request WHERE state = 'waiting' AND (not_before IS NULL OR not_before <= $1)`,
 };
-
-type Created = { operation: OperationView; drvm: DrvmView };
 
 /**
  * Creations that wait for room, let in by dominant-resource fairness (`fairOrder`) and by the rule in `queue-rule.ts`.
@@ -62,15 +55,17 @@ export class QueueService extends RecurringService {
     private readonly session: LedgerSession,
     private readonly creation: DrvmCreationService,
     private readonly audit: AuditService,
+    private readonly site: SiteService,
   ) {
     super();
   }
 
   /** Creates it, or puts it in the queue when it does not fit now, or when its lease begins later. */
-  async createOrWait(actor: Actor, input: NewDrvm): Promise<Created | { waiting: WaitingView }> {
-    const startsAt = input.lease ? leaseColumns(input.lease, new Date()).startsAt : null;
+  async createOrWait(actor: Actor, asked: NewDrvm): Promise<Created | { waiting: WaitingView }> {
+    const startsAt = asked.lease ? leaseColumns(asked.lease, new Date()).startsAt : null;
     if (startsAt !== null && startsAt.getTime() > Date.now()) {
       requirePermission(actor, 'drvm:write');
+      const input = withDefaults(asked, await this.site.defaultDvos());
       if (!vmSpecAsked(input) && input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
       if (input.replicate) requireReplicas(input);
       return {
@@ -78,9 +73,10 @@ export class QueueService extends RecurringService {
       };
     }
     try {
-      return await this.creation.create(actor, input);
+      return await this.creation.create(actor, asked);
     } catch (error) {
-      if (input.whenFull !== 'wait' || !isForNow(error)) throw error;
+      if (asked.whenFull !== 'wait' || !isForNow(error)) throw error;
+      const input = withDefaults(asked, await this.site.defaultDvos());
       return { waiting: await this.#enqueue(actor, input, null, (error as DrvsError).message) };
     }
   }
@@ -140,7 +136,12 @@ export class QueueService extends RecurringService {
     return this.show(actor, id);
   }
 
-  async #enqueue(actor: Actor, input: NewDrvm, notBefore: Date | null, reason: string): Promise<WaitingView> {
+  async #enqueue(
+    actor: Actor,
+    input: SettledDrvm,
+    notBefore: Date | null,
+    reason: string,
+  ): Promise<WaitingView> {
     if (input.candidate !== undefined) {
       throw new DrvsError('InvalidInput', 'a request that names a candidate cannot be queued', {
         field: 'candidate',

@@ -58,7 +58,7 @@ export class AccountsService {
         const drvm = await findDrvm(tx, id);
         if ((peopleSettingsOf(drvm.request).accounts ?? 'shared') === accounts)
           throw new DrvsError('StateConflict', msg`${name} is being converted already`);
-        await requireAccounts(tx, actor, { dvos, accounts });
+        await requireAccounts(tx, actor, { dvos, accounts, nodes: drvm.slices.map(({ node }) => node.name) });
         await requireNotQuarantined(tx, id);
         await requireConvertible(tx, drvm);
         await setPeopleSetting(tx, id, 'accounts', accounts === 'shared' ? undefined : accounts);

@@ -24,9 +24,11 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
 import { toAmounts } from '../../platform/resources/amounts.js';
+import { SiteService } from '../../platform/settings/site.service.js';
 import { offerOf } from './candidate-store.js';
 import { clusterSnapshot } from './cluster-snapshot.js';
-import { NewDrvm, placementRequestOf, tenantAsked } from './drvm-request.js';
+import { withDefaults } from './drvm-defaults.js';
+import { NewDrvm, placementRequestOf, type SettledDrvm, tenantAsked } from './drvm-request.js';
 import { chargeOf, requireQuotaToStart, withoutLoad } from './on-demand.js';
 import { devicesAsked } from './placement-terms.js';
 import { resolveAffinities } from './placement-writes.js';
@@ -54,7 +56,10 @@ type Hypothetical = z.infer<typeof HypotheticalDrvm>;
 /** Lists ways of holding a DRVM before one is chosen, and explains why there is none. */
 @Injectable()
 export class CandidatesService {
-  constructor(private readonly database: Database) {}
+  constructor(
+    private readonly database: Database,
+    private readonly site: SiteService,
+  ) {}
 
   async list(
     actor: Actor,
@@ -112,9 +117,9 @@ export class CandidatesService {
   }
 
   /** Nothing is changed or kept. */
-  async explain(actor: Actor, input: Hypothetical): Promise<ExplanationView> {
+  async explain(actor: Actor, asked: Hypothetical): Promise<ExplanationView> {
     requirePermission(actor, 'drvm:write');
-    const { tenant, request, snapshot } = await this.#prepare(actor, input);
+    const { tenant, request, snapshot, input } = await this.#prepare(actor, asked);
     const overQuota = await this.#overQuota(tenant, request, input);
     const quota = (overQuota?.details?.over ?? []) as ExplanationView['quota'];
     const isNever = quota.some((each) => each.requested > each.quota);
@@ -167,20 +172,24 @@ export class CandidatesService {
     }
   }
 
-  async #prepare(actor: Actor, input: Hypothetical) {
+  async #prepare(actor: Actor, asked: Hypothetical) {
+    const input = withDefaults(
+      { ...asked, name: 'hypothetical', dryRun: true },
+      await this.site.defaultDvos(),
+    );
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, tenantAsked(actor, input)));
     await requireAllowedDvos(this.database.unrestricted, actor, tenant, input.dvos);
     const affinities = await resolveAffinities(this.database, actor, input);
-    const request = placementRequestOf({ ...input, name: 'hypothetical', dryRun: true }, affinities);
+    const request = placementRequestOf(input, affinities);
     const types = (request.devices ?? []).map(({ type }) => type);
     const snapshot = await clusterSnapshot(this.database.unrestricted, undefined, Date.now(), types);
-    return { tenant, request, snapshot: input.onDemand ? snapshot.map(withoutLoad) : snapshot };
+    return { tenant, input, request, snapshot: input.onDemand ? snapshot.map(withoutLoad) : snapshot };
   }
 
   async #overQuota(
     tenant: Tenant,
     { total }: PlacementRequest,
-    input: Hypothetical,
+    input: SettledDrvm,
   ): Promise<DrvsError | null> {
     const tx = this.database.unrestricted;
     try {

@@ -3,7 +3,6 @@ import {
   AccountMode,
   ApplicationName,
   capabilitiesOf,
-  DEFAULT_DVOS,
   DrvsError,
   DvosKind,
   GuestOptions,
@@ -41,7 +40,9 @@ export const NewDrvm = z.strictObject({
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).optional(),
   owner: OwnerReference.optional().describe('A user of the tenant, to whom the DRVM is then private'),
-  dvos: DvosKind.default(DEFAULT_DVOS),
+  dvos: DvosKind.optional().describe(
+    'Default: the setting site.defaultDvos, which is linux on a new site; mol if no node offers linux',
+  ),
   image: z
     .string()
     .regex(/^[a-z0-9-]{1,63}(@sha256:[0-9a-f]{64})?$/, 'expected NAME or NAME@DIGEST')
@@ -51,7 +52,7 @@ export const NewDrvm = z.strictObject({
     ),
   environment: Name.optional().describe("For linux: one of the tenant's software environments"),
   accounts: AccountMode.optional().describe(
-    'For linux: `personal` gives each person a uid and a private home, and `site` their account and home on the nodes; by default all share one account',
+    'For linux: `personal` gives each person a uid and a private home, and `site` their account and home on the nodes; `shared` is one account for all. Default: `personal`, and `shared` with an owner',
   ),
   guests: z
     .int()
@@ -95,6 +96,8 @@ export const NewDrvm = z.strictObject({
   dryRun: z.boolean().default(false),
 });
 export type NewDrvm = z.infer<typeof NewDrvm>;
+/** A request after `withDefaults`. */
+export type SettledDrvm = NewDrvm & { dvos: DvosKind };
 
 /** By whose quota it is to go. @throws DrvsError InvalidInput where none is named, and the actor belongs to none */
 export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tenant'>): string {
@@ -106,7 +109,7 @@ export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tena
   });
 }
 
-export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): PlacementRequest {
+export function placementRequestOf(input: SettledDrvm, affinities = NO_AFFINITIES): PlacementRequest {
   const vm = vmSpecAsked(input);
   if (input.replicas > 1 && !vm) requireFeature(input.dvos, 'replicas', 'replicas');
   if (input.replicate) requireReplicas(input);
@@ -155,7 +158,7 @@ function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> |
  */
 export function planViewOf(
   plan: PlacementPlan,
-  asked: Pick<NewDrvm, 'dvos' | 'replicas' | 'guests'>,
+  asked: Pick<SettledDrvm, 'dvos' | 'replicas' | 'guests'>,
   snapshot: readonly NodeSnapshot[],
   isForWholeCluster: boolean,
   now = new Date(),

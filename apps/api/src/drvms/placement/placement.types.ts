@@ -37,12 +37,16 @@ export class CreateDrvmInput {
   @Field(() => String, { nullable: true }) tenant?: string;
   @Field(() => String, { nullable: true, description: 'A user, to whom the DRVM is then private' })
   owner?: string;
-  @Field(() => String, { nullable: true, defaultValue: 'mol' }) dvos!: string;
+  @Field(() => String, { nullable: true, description: "Default: the site's defaultDvos" })
+  dvos?: string;
   @Field(() => String, { nullable: true, description: 'For linux and vm: NAME or NAME@DIGEST' })
   image?: string;
   @Field(() => String, { nullable: true, description: 'For linux: a software environment' })
   environment?: string;
-  @Field(() => String, { nullable: true, description: 'For linux: shared (the default), personal or site' })
+  @Field(() => String, {
+    nullable: true,
+    description: 'For linux: personal, shared or site. Default: personal, and shared with an owner',
+  })
   accounts?: string;
   @Field(() => Int, { nullable: true, description: 'For vm' }) guests?: number;
   @Field(() => Int, { nullable: true, description: 'For vm: how long a guest may take to shut down' })

@@ -21,6 +21,7 @@ import { accessTo, administersDrvms, requireAccess } from '../../platform/grants
 import { requireGeneration } from '../../platform/http/etag.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { OwnerReference } from '../state/drvm-owner.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { shareRepository } from '../state/share.repository.js';
 
@@ -31,7 +32,7 @@ export const MAX_SHARES = 200;
 export const NewShare = z.strictObject({ access: z.enum(SHARE_ACCESS) });
 export const OwnerChange = z.strictObject({
   owner: OwnerReference.nullable().describe(
-    'A user of its tenant. Null opens the DRVM to the whole tenant and removes its shares',
+    'A user of its tenant. Null opens the DRVM to the whole tenant and removes its shares. That is refused for a linux DRVM with a shared account',
   ),
 });
 
@@ -62,7 +63,9 @@ export class SharingService {
   ): Promise<SharingView> {
     requirePermission(actor, 'drvm:write');
     const by = actorLabel(actor);
-    return this.#change(actor, reference, generation, async (tx, { id, name, tenant }) => {
+    return this.#change(actor, reference, generation, async (tx, drvm) => {
+      const { id, name, tenant } = drvm;
+      if (owner === null) refuseOpeningOneAccount(drvm);
       const user = owner === null ? undefined : (await findUsersOf(tx, tenant, [owner], 'owner')).get(owner);
       await drvmRepository.setOwner(tx, id, user?.id ?? null);
       if (user === undefined) await shareRepository.remove(tx, { drvmId: id });
@@ -183,6 +186,19 @@ async function sharingOf(tx: Transaction, drvm: DrvmRow): Promise<Omit<SharingVi
     shares: shares.sort((a, b) => a.grantee.localeCompare(b.grantee)),
     generation: drvm.generation,
   };
+}
+
+/** Every member would work in the owner's account, with the owner's keys and jobs. */
+function refuseOpeningOneAccount({ name, dvos, isPrivate, request }: DrvmRow): void {
+  if (!isPrivate || dvos !== 'linux' || peopleSettingsOf(request).accounts) return;
+  throw new DrvsError(
+    'StateConflict',
+    msg`${name} has one account, so the whole department would get its owner's files and jobs`,
+    {
+      field: 'owner',
+      hint: msg`Share it with chosen people (\`drvs drvm share ${name} USER\`), or give it personal accounts first (\`drvs account convert ${name}\`).`,
+    },
+  );
 }
 
 /** The shares of a DRVM without an owner only admit restricted members, and no member manages it. */

@@ -5,6 +5,7 @@ import {
   capabilitiesOf,
   DrvsError,
   LinuxSpec,
+  MOOSEFS_TRAIT,
   msg,
   type Project,
   QueuePolicy,
@@ -49,7 +50,7 @@ export async function setPeopleSetting(
 export async function requireAccounts(
   tx: Pick<Transaction, 'node'>,
   actor: Actor,
-  { dvos, accounts }: { dvos: string; accounts?: AccountMode },
+  { dvos, accounts, nodes }: { dvos: string; accounts?: AccountMode; nodes?: number | string[] },
 ): Promise<void> {
   if (accounts === undefined || accounts === 'shared') return;
   if (accounts === 'site') requireSiteAuthority(actor);
@@ -59,6 +60,24 @@ export async function requireAccounts(
       hint: 'Only linux DRVMs can.',
     });
   await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without personal accounts`);
+  await refuseMooseFs(tx, Array.isArray(nodes) ? nodes : undefined);
+}
+
+/** @param names of the DRVM's nodes, if they are known. @throws DrvsError InvalidInput if all have their pool on MooseFS */
+async function refuseMooseFs(tx: Pick<Transaction, 'node'>, names: string[] | undefined): Promise<void> {
+  const nodes = await tx.node.findMany({
+    where: { foundTraits: { has: 'dvos:linux' }, ...(names && { name: { in: names } }) },
+    select: { foundTraits: true },
+  });
+  if (nodes.length === 0 || !nodes.every(({ foundTraits }) => foundTraits.includes(MOOSEFS_TRAIT))) return;
+  throw new DrvsError(
+    'InvalidInput',
+    'the storage pool is on MooseFS, which cannot keep personal homes private',
+    {
+      field: 'accounts',
+      hint: 'Give the DRVM an owner, or choose `--accounts shared`, with which all its people can read and change all its files.',
+    },
+  );
 }
 
 /** Whoever chooses the software of such a DRVM can act as its people, on their own files. @throws DrvsError NotAllowed */

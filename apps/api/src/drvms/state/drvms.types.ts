@@ -17,6 +17,8 @@ export type Drvm = InstanceType<typeof Drvm>;
 export class DrvmOperation {
   @Field(() => Drvm) drvm!: Drvm;
   @Field(() => Operation) operation!: Operation;
+  @Field(() => [String], { nullable: true, description: 'Why it does not get the usual kind' })
+  warnings?: string[];
 }
 
 export const DrvmConnection = connectionOf(Drvm);

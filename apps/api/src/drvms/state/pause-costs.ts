@@ -1,4 +1,4 @@
-import { capabilitiesOf, DEFAULT_DVOS, type PauseCost } from '@drvs/contracts';
+import { capabilitiesOf, type PauseCost } from '@drvs/contracts';
 import { learnPauseCost, type ObservedMove } from '@drvs/policy';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -7,7 +7,7 @@ const MAX_MOVES = 100;
 const MAX_SCANNED_MOVES = 5_000;
 
 /**
- * By kind, what a move costs in this cluster, from the latest ones. That of the default kind is a setting of the planners.
+ * By kind, what a move costs in this cluster, from the latest ones. That of `mol` is a setting of the planners.
  * @param tx sees all departments
  */
 export async function learnedPauseCosts(
@@ -17,7 +17,7 @@ export async function learnedPauseCosts(
   const costs = new Map<string, PauseCost>();
   for (const kind of new Set(kinds)) {
     const { migration } = capabilitiesOf(kind);
-    if (migration === null || kind === DEFAULT_DVOS) continue;
+    if (migration === null || kind === 'mol') continue;
     const moves = await tx.$queryRaw<ObservedMove[]>`
       SELECT (e.data ->> 'bytes')::float8 AS bytes, (e.data ->> 'pauseMs')::float8 AS "pauseMs"
       FROM (SELECT id, drvm_id, data FROM event WHERE kind = 'process.migrated' ORDER BY id DESC LIMIT ${MAX_SCANNED_MOVES}) e

@@ -11,15 +11,16 @@ import { seesWholeCluster } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
-import { type NewDrvm, placementRequestOf, withoutNodes } from '../placement/drvm-request.js';
+import { placementRequestOf, type SettledDrvm, withoutNodes } from '../placement/drvm-request.js';
 import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../placement/on-demand.js';
 import { devicesAsked } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
+import { requireAccounts } from '../state/drvm-people.js';
 
 /** Plans one creation after another on a copy of the ledger, of which each takes its part. */
 export interface ForkedLedger {
   /** @returns the nodes. @throws DrvsError as the creation would */
-  place(request: NewDrvm): Promise<string[]>;
+  place(request: SettledDrvm): Promise<string[]>;
 }
 
 @Injectable()
@@ -48,6 +49,7 @@ export class ImportPlanner {
         const tenant = await this.database.as(actor, (own) => findTenant(own, reference));
         await requireAllowedDvos(tx, actor, tenant, request.dvos);
         if (request.owner !== undefined) await findUsersOf(tx, tenant, [request.owner], 'owner');
+        await requireAccounts(tx, actor, request);
         const exists = await tx.drvm.count({ where: { tenantId: tenant.id, name: request.name } });
         if (exists > 0) {
           throw new DrvsError(
@@ -90,7 +92,7 @@ function placed(actor: Actor, work: () => PlacementPlan): PlacementPlan {
 function afterPlan(
   nodes: readonly NodeSnapshot[],
   { slices }: PlacementPlan,
-  request: NewDrvm,
+  request: SettledDrvm,
 ): NodeSnapshot[] {
   const byNode = new Map(slices.map((slice) => [slice.nodeId, slice]));
   return nodes.map((node) => {

@@ -110,11 +110,15 @@ export class TemplatesResolver {
     @Args('tenant', { type: () => String, nullable: true }) tenant?: string,
   ): Promise<DrvmOperation> {
     const over = withoutNulls({ name, owner, tenant });
-    const { drvm, operation } =
+    const { drvm, operation, warnings } =
       actor.role === 'member'
         ? await this.creation.createOwn(actor, await this.templates.ownRequestOf(actor, template, over))
         : await this.creation.create(actor, await this.templates.requestOf(actor, template, over));
-    return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation: operationObject(operation) };
+    return {
+      drvm: await this.reads.requireDrvm(actor, drvm.id),
+      operation: operationObject(operation),
+      warnings,
+    };
   }
 
   @Mutation(() => [ImportRow], {

@@ -14,8 +14,10 @@ import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js
 import { errorSummary, noticeFields } from '../../platform/http/error-summary.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
+import { SiteService } from '../../platform/settings/site.service.js';
 import { QueueService } from '../lifecycle/queue.service.js';
-import type { NewDrvm } from '../placement/drvm-request.js';
+import { defaultWarnings, withDefaults } from '../placement/drvm-defaults.js';
+import type { NewDrvm, SettledDrvm } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { checkedUserData } from '../placement/user-data.js';
 import { type ImportRow, readImportFile } from './import-file.js';
@@ -37,6 +39,7 @@ export class TemplatesService {
     private readonly queue: QueueService,
     private readonly planner: ImportPlanner,
     private readonly audit: AuditService,
+    private readonly site: SiteService,
   ) {}
 
   async list(actor: Actor): Promise<TemplateView[]> {
@@ -195,6 +198,7 @@ export class TemplatesService {
           }
         : await readImportFile(file);
     const plan = dryRun ? await this.planner.begin(actor) : null;
+    const site = await this.site.defaultDvos();
     const firstLines = new Map<string, number>();
     const views: ImportRowView[] = [];
     for (const [place, { fields, line, columns, fault }] of rows.entries()) {
@@ -213,7 +217,7 @@ export class TemplatesService {
       try {
         if (fault) throw fault;
         requireName(name);
-        const request = requestFrom(template, fields);
+        const request = withDefaults(requestFrom(template, fields), site);
         view.values = valuesOf(request);
         const key = `${request.tenant ?? ''}/${name}`;
         if (firstLines.has(key)) {
@@ -232,10 +236,14 @@ export class TemplatesService {
         views.push({ ...view, column, error: errorSummary(error) });
       }
     }
-    return { rows: views, ...noticeFields(notices) };
+    return { rows: views, ...noticeFields([...notices, ...defaultWarnings(template, site)]) };
   }
 
-  async #place(actor: Actor, request: NewDrvm, plan: ForkedLedger | null): Promise<Partial<ImportRowView>> {
+  async #place(
+    actor: Actor,
+    request: SettledDrvm,
+    plan: ForkedLedger | null,
+  ): Promise<Partial<ImportRowView>> {
     if (plan) {
       if (request.lease) leaseColumns(request.lease, new Date());
       return { outcome: 'fits', nodes: await plan.place(request) };

@@ -22,6 +22,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference, isId } from '../../platform/http/reference.js';
 import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
 import { AllowedDvos } from './allowed-dvos.js';
 import { clusterTotals } from './cluster-totals.js';
 import { DeviceQuota, deviceQuotaOf, devicesByTenant, MAX_DEVICE_TYPES } from './device-quota.js';
@@ -61,7 +62,7 @@ export const NewTenant = z.strictObject({
   quota: Quota.default({}),
   devices: DeviceQuota.default({}),
   weight: Weight.default(1),
-  allowedDvos: AllowedDvos.optional(),
+  allowedDvos: AllowedDvos.optional().describe("Default: the site's default kind, if it needs permission"),
 });
 /** What is left out stays; a type of device that is null has no limit any more. */
 export const TenantChange = z.strictObject({
@@ -79,6 +80,7 @@ export class TenantsService {
   constructor(
     private readonly database: Database,
     private readonly audit: AuditService,
+    private readonly settings: SettingsService,
   ) {}
 
   async list(actor: Actor, query: PageQuery): Promise<Page<TenantView>> {
@@ -98,9 +100,10 @@ export class TenantsService {
 
   async create(
     actor: Actor,
-    { name, quota, devices, weight, allowedDvos }: z.infer<typeof NewTenant>,
+    { name, quota, devices, weight, allowedDvos: given }: z.infer<typeof NewTenant>,
   ): Promise<TenantView> {
     requirePermission(actor, 'tenant:write');
+    const allowedDvos = given ?? ((await this.settings.get('site.defaultDvos')) === 'linux' ? ['linux'] : []);
     try {
       return await this.database.as(actor, async (tx) => {
         const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight, allowedDvos };

@@ -28,3 +28,23 @@ export async function checkCourseAccounts(tx: Transaction): Promise<Verdict | un
       : msg`students are restricted, except those who were exempted or had an account before: ${someOf(others)}`,
   );
 }
+
+/**
+ * Names the `linux` DRVMs whose one account is open to several people: without an owner in a department of several, or shared
+ * by its owner. The teams of courses work in one account on purpose.
+ */
+export async function checkSharedAccounts(tx: Transaction): Promise<Verdict | undefined> {
+  const drvms = await tx.$queryRaw<{ name: string }[]>`
+    SELECT t.name || '~' || d.name AS name FROM drvm d JOIN tenant t ON t.id = d.tenant_id
+    WHERE d.dvos = 'linux' AND coalesce(d.request ->> 'accounts', 'shared') = 'shared'
+      AND NOT EXISTS (SELECT FROM course_seat WHERE drvm_id = d.id)
+      AND (EXISTS (SELECT FROM drvm_share WHERE drvm_id = d.id AND access <> 'view')
+        OR NOT d.is_private AND (SELECT count(*) FROM app_user WHERE tenant_id = d.tenant_id AND NOT restricted) > 1)
+    ORDER BY 1`;
+  if (drvms.length === 0) return undefined;
+  const names = drvms.map(({ name }) => name);
+  return warning(
+    msg`several people work in one account, and can read and change each other's files and jobs, in ${someOf(names, MAX_NAMED)}`,
+    msg`Run \`drvs account convert NAME\`, which stops the DRVM and gives each person a private home.`,
+  );
+}

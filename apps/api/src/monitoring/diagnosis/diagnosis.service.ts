@@ -8,7 +8,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
-import { checkCourseAccounts } from './account-check.js';
+import { checkCourseAccounts, checkSharedAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import { checkCpus } from './cpu-check.js';
 import type { Verdict } from './findings.js';
@@ -58,6 +58,7 @@ export class DiagnosisService {
         certificates: await checkCertificates(tx, Date.now()),
         tls: await checkTls(tx),
         'course-accounts': await checkCourseAccounts(tx),
+        'shared-accounts': await checkSharedAccounts(tx),
         backups: await checkBackups(tx, Date.now()),
         'pool-capacity': await checkPoolCapacity(tx),
         images: await checkImages(tx, this.links),

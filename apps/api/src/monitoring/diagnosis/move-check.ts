@@ -53,7 +53,7 @@ export class MoveCheck {
     };
     const { operation } = await this.creation.create(
       actor,
-      NewDrvm.parse({ name, tenant, dvos: 'linux', nodes, ...size }),
+      NewDrvm.parse({ name, tenant, dvos: 'linux', accounts: 'shared', nodes, ...size }),
     );
     const drvm = `${tenant}~${name}`;
     const findings: Finding[] = [];

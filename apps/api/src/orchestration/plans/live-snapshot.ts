@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import {
   CDI_PREFIX,
   capabilitiesOf,
-  DEFAULT_DVOS,
   hasOldProcessFormat,
   NO_RESOURCES,
   type PauseCost,
@@ -218,7 +217,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
 
 /** That of the default kind is a setting of the planners. */
 const ownPauseCost = (dvos: string): PauseCost | undefined =>
-  dvos === DEFAULT_DVOS ? undefined : capabilitiesOf(dvos).migration?.cost;
+  dvos === 'mol' ? undefined : capabilitiesOf(dvos).migration?.cost;
 
 function sliceRecord(
   slice: Slice,

@@ -117,6 +117,11 @@ const setting = <S extends z.ZodType>(shape: SettingShape<S>): SettingShape<S> =
 
 /** What a supra-administrator may set, with what holds until then. */
 export const SETTINGS = {
+  'site.defaultDvos': setting({
+    schema: z.enum(['linux', 'mol']),
+    default: 'linux',
+    about: 'the kind of a DRVM whose creation names none, which new departments may use: linux or mol',
+  }),
   'site.announcement': setting({
     schema: z.string().trim().min(1).max(1_000).nullable(),
     default: null,

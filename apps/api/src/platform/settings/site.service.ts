@@ -1,4 +1,4 @@
-import type { SiteView } from '@drvs/contracts';
+import { type SiteView, STILL_TRYING } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../access/actor.js';
 import { Database } from '../database/database.js';
@@ -14,6 +14,14 @@ const CONCERNS = {
   text: `SELECT EXISTS (SELECT FROM course_staff) OR EXISTS (SELECT FROM course_quota) AS teaches,
     EXISTS (SELECT FROM drvm WHERE dvos = 'linux' AND NOT (is_private AND (SELECT app_is_restricted()))) AS "usesJobs"`,
 };
+/** A node withdraws the kind while its pool is away, so a DRVM of that kind counts too, as does a node that is still starting. */
+const HAS_LINUX = {
+  name: 'site-has-linux',
+  text: `SELECT FROM node WHERE 'dvos:linux' = ANY(found_traits || traits) OR inventory -> 'enforcement' -> 'notes' ? $1
+    UNION ALL SELECT FROM drvm WHERE dvos = 'linux' LIMIT 1`,
+};
+
+export type DefaultDvos = Pick<SiteView, 'defaultDvos' | 'lacksLinux'>;
 
 @Injectable()
 export class SiteService {
@@ -29,7 +37,16 @@ export class SiteService {
       announcement: await this.settings.get('site.announcement'),
       supportUrl: await this.settings.get('site.supportUrl'),
       maintenanceAt: maintenance!.at?.toISOString() ?? null,
+      ...(await this.defaultDvos()),
       ...concerns!,
     };
+  }
+
+  async defaultDvos(): Promise<DefaultDvos> {
+    const wanted = await this.settings.get('site.defaultDvos');
+    const lacksLinux =
+      wanted === 'linux' &&
+      (await this.database.readSystem(HAS_LINUX, [`linux: ${STILL_TRYING}`])).length === 0;
+    return { defaultDvos: lacksLinux ? 'mol' : wanted, lacksLinux };
   }
 }

@@ -3,12 +3,13 @@ import { POOL_MARKER, poolIdIn } from '@drvs/drvmm-core/storage';
 import { nfsProblem } from './nfs-options.js';
 import { runOnPool, unlessHung } from './pool-command.js';
 
+export const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
 const NO_MARKER = 3;
 /** The most that an inventory can report. */
 const MAX_GIB = 1_000_000_000;
 /**
  * statfs is never served from a client's cache, so it notices a server that is gone.
- * Prints a line with its size, one with the options of an NFS mount, or an empty one, and then the marker. $2: test root's rights, by a write.
+ * Prints a line with its size and type, one with the options of an NFS mount, or an empty one, and then the marker. $2: test root's rights, by a write.
  */
 const PROBE = `system=$(stat -f -c '%b %S %T' "$1") || exit
 [ -f "$1/${POOL_MARKER}" ] || exit ${NO_MARKER}
@@ -16,9 +17,10 @@ if [ "\${system##* }" = nfs ]; then
   options=$(findmnt -n -o OPTIONS -T "$1" | tail -n 1)
   [ -z "$2" ] || case $(chown 0 "$1/trash" 2>&1) in *'not permitted') options=$options,root_squash ;; esac
 fi
+if cd "$1" && ${IS_MOOSEFS}; then system="\${system% *} moosefs"; fi
 echo "$system"
 echo "$options"
-head -c 4096 "$1/${POOL_MARKER}"`;
+head -c 4096 ${POOL_MARKER}`;
 
 /** Whether a folder is a mounted pool that responds. At most one probe runs, however long the pool hangs. */
 export class PoolHealth {
@@ -28,6 +30,7 @@ export class PoolHealth {
   warning: Verdict | undefined;
   /** Of its file system, if that reports one. */
   sizeGiB: number | undefined;
+  isMooseFs = false;
   onChange: () => void = () => {};
   #probe: Promise<void> | null = null;
 
@@ -56,6 +59,7 @@ export class PoolHealth {
       if (problem?.status === 'failed')
         throw new DrvsError('StateConflict', problem.detail, { hint: problem.remedy });
       this.warning = problem;
+      this.isMooseFs = system.endsWith(' moosefs');
       this.sizeGiB = blocks > 0 ? Math.min(MAX_GIB, Math.ceil((blocks * blockBytes) / 2 ** 30)) : undefined;
       return poolIdIn(marker.join('\n'), this.path);
     }

@@ -14,6 +14,7 @@ import {
   type ContainerSpec,
   DrvsError,
   LINUX_UIDS_PER_DRVM,
+  MOOSEFS_TRAIT,
   msg,
   quotaStepOf,
   type Verdict,
@@ -25,7 +26,7 @@ import { checkDrvmId } from '../drvm-id.js';
 import { QUOTA_PROBE_UID } from '../images/host-users.js';
 import type { HostLog } from '../log.js';
 import { type CommandResult, runOnPool, unlessHung } from './pool-command.js';
-import { PoolHealth } from './pool-health.js';
+import { IS_MOOSEFS, PoolHealth } from './pool-health.js';
 import { PROVE_LIMIT, SET_LIMIT } from './quotas.js';
 
 const GIB = 2 ** 30;
@@ -42,7 +43,6 @@ const ENTER = `cd "$1" && [ -f ${POOL_MARKER} ] || { echo 'it is not mounted' >&
 /** Fails if the folder cannot be read. Opening it makes an NFS client notice what other nodes have put there. */
 const REFRESH = 'true <drvms';
 const MISSING = 4;
-const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
 /** After an adoption has given the DRVM another range of uids. Each person keeps their place in the range. */
 const CHANGE_OWNER = `former=$(stat -c %u state) || exit 1
 if [ "$former" != "$3" ] && [ -f state/accounts.json ]; then
@@ -70,7 +70,7 @@ ${REFRESH} || exit 1
 [ -d "drvms/$2/home" ] || exit ${MISSING}
 cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
 [ -z "$4" ] || chown --from=0 "$3:$3" home || exit 1
-if [ -n "$5" ] && ${IS_MOOSEFS}; then echo 'MooseFS cannot keep personal homes private' >&2; exit 1; fi
+if [ -n "$5" ] && ${IS_MOOSEFS}; then echo 'MooseFS cannot keep personal homes private; create the DRVM with --accounts shared' >&2; exit 1; fi
 ${CHANGE_OWNER}
 if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null || exit; fi
 pwd -P`;
@@ -132,8 +132,8 @@ export class Pool {
   }
 
   get traits(): string[] {
-    const { state } = this.#health;
-    return typeof state === 'string' ? [`pool:${state}`] : [];
+    const { state, isMooseFs } = this.#health;
+    return typeof state === 'string' ? [`pool:${state}`, ...(isMooseFs ? [MOOSEFS_TRAIT] : [])] : [];
   }
 
   get sizeGiB(): number | undefined {

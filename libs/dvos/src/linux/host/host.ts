@@ -2,12 +2,12 @@
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import type { ContainerSpec, Verdict } from '@drvs/contracts';
-import { HomeConversion, type RpcContext } from '@drvs/contracts';
+import { HomeConversion, type RpcContext, STILL_TRYING } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import { hostMounts } from '../../host/mount-table.js';
 import type { NodeResources } from '../../host/node-resources.js';
-import { ProgramChecks, STILL_TRYING } from '../../host/program-checks.js';
+import { ProgramChecks } from '../../host/program-checks.js';
 import { packagedPrograms } from '../../host/program-generations.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';

@@ -2,11 +2,11 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ContainerSpec } from '@drvs/contracts';
+import { type ContainerSpec, STILL_TRYING } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import { cpuFlags, cpuVendor } from '../../host/cpu.js';
 import type { NodeResources } from '../../host/node-resources.js';
-import { ProgramChecks, STILL_TRYING } from '../../host/program-checks.js';
+import { ProgramChecks } from '../../host/program-checks.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { missingSupport } from '../../supervisor/host/support.js';
