@@ -3,6 +3,8 @@ all:
   vars:
     ansible_user: admin # signs in by ssh, and may use sudo
     drvs_department: physics
+    # A new folder on another disk or a file server that head has mounted, or s3:https://HOST/BUCKET.
+    drvs_backup_repository: /mnt/nas/drvs
   children:
     drvs_server:
       hosts:
@@ -18,3 +20,5 @@ all:
     drvs_pool_server:
       hosts:
         head:
+          # An empty disk for the pool alone. It gets XFS with quotas.
+          drvs_pool_device: /dev/disk/by-id/EMPTY-DISK

@@ -54,6 +54,15 @@
       ansible.builtin.import_role: { name: drvs, tasks_from: join }
       tags: join
 
+- name: Set up backups
+  hosts: drvs_server
+  become: true
+  gather_facts: false
+  tags: backups
+  tasks:
+    - name: Set the repository and the schedule
+      ansible.builtin.import_role: { name: drvs, tasks_from: backups }
+
 - name: Try the cluster
   hosts: drvs_server
   become: true

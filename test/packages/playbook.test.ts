@@ -1,11 +1,22 @@
 // What the playbook checks before it changes anything. test/vm/playbook.lab.test.ts installs a cluster with it.
-import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { afterAll, expect, jest, test } from '@jest/globals';
 import { packagesWith } from '../../scripts/package/deb-contents.mjs';
 import { testWith } from '../support/requirements.js';
+import { eventually } from '../support/stack.js';
 
 jest.setTimeout(60_000);
 
@@ -28,7 +39,7 @@ testWith('ansible')('the playbook passes ansible-lint', () => {
 });
 
 testWith('ansible')(
-  'an old kernel, a name for an address and a missing package are named before any change',
+  'an old kernel, a name for an address, a missing package and a missing backup repository are named before any change',
   () => {
     const python = join(folder, 'old-python');
     writeFileSync(python, '#!/bin/sh\nexec setarch --uname-2.6 /usr/bin/python3 "$@"\n', { mode: 0o755 });
@@ -44,6 +55,7 @@ testWith('ansible')(
     expect(output).toMatch(/node1 runs Linux 2\.6\.\S+, and a node needs 5\.12 or later/);
     expect(output).toContain('node1 has the address "node1.example.org". Set its drvs_address');
     expect(output).toMatch(/has 0 packages drvs-server for \w+, which head needs/);
+    expect(output).toContain('The inventory names no place for backups. Set drvs_backup_repository');
     expect(output).not.toContain('head runs Linux');
   },
 );
@@ -57,6 +69,46 @@ test('a folder with files is refused as a mount point', () => {
     status: 1,
     output: expect.stringContaining('a mount of files:/pool would hide'),
   });
+});
+
+test("a pool or a repository on the database's file system is refused, and so is a pool without quotas", () => {
+  const apart = (path) => run('roles/drvs/files/check-apart.sh', path, 'Move it.', '/missing', folder);
+  expect(apart('/proc/new')).toEqual({ status: 0, output: '' });
+  expect(apart(`${folder}/new/pool`)).toEqual({
+    status: 1,
+    output: expect.stringContaining(`same file system as ${folder}, and could fill it. Move it.`),
+  });
+  const quotas = (path) => run('roles/drvs/files/check-quotas.sh', path);
+  expect(quotas(folder)).toEqual({ status: 1, output: expect.stringContaining('is not a mount point') });
+  expect(quotas('/proc')).toEqual({
+    status: 1,
+    output: expect.stringContaining('enforces no project quotas'),
+  });
+});
+
+test("the file server sets the quota that a node asks for, but only for a DRVM's own folder", async () => {
+  const pool = join(folder, 'export');
+  for (const path of ['quotas/requests', 'quotas/responses', 'drvms/a/home/old', 'drvms/b', 'bin'])
+    mkdirSync(join(pool, path), { recursive: true });
+  writeFileSync(join(pool, 'drvs-pool.json'), '{}');
+  symlinkSync('../a/home', join(pool, 'drvms/b/home'));
+  // This kernel may have no quotas. test/vm/playbook.lab.test.ts runs the real programs.
+  for (const name of ['setquota', 'chattr', 'lsattr'])
+    writeFileSync(join(pool, 'bin', name), `#!/bin/sh\necho ${name} "$@" >>${pool}/calls`, { mode: 0o755 });
+  async function ask(path) {
+    const node = spawn('roles/drvs/files/drvs-pool-quota', [join(pool, path), '2048', '7'], { cwd });
+    const ended = Promise.all([once(node, 'exit'), text(node.stderr)]);
+    await eventually('it has asked', async () => readdirSync(join(pool, 'quotas/requests')).length > 0);
+    run('env', `PATH=${pool}/bin:${process.env.PATH}`, 'roles/drvs/files/drvs-serve-quotas', pool);
+    const [[code], error] = await ended;
+    return [code, error];
+  }
+  expect(await ask('drvms/a/home')).toEqual([0, '']);
+  for (const path of ['drvms/b/home', 'drvms/a'])
+    expect(await ask(path)).toEqual([1, expect.stringContaining('the request is invalid')]);
+  expect(readFileSync(join(pool, 'calls'), 'utf8')).toMatch(
+    /^setquota -P 7 0 2 0 0 \S+\nlsattr .*\nchattr \+P -p 7 drvms\/a\/home\/old\nchattr \+P -p 7 drvms\/a\/home\n$/,
+  );
 });
 
 test("the playbook installs what the agent's package recommends", () => {

@@ -2,7 +2,6 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { PROVE_LIMIT } from '../../libs/dvos/src/host/pool/quotas.js';
 import { startServers } from '../directories/servers.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { ROOT } from '../support/stack.js';
@@ -29,6 +28,7 @@ function startPlaybook(options = '', variables = {}) {
     drvs_packages: site.packages,
     drvs_department: 'physics',
     drvs_pool_device: '/dev/vdb',
+    drvs_backup_repository: '/mnt/nas/drvs',
     ...variables,
   };
   const children = {
@@ -65,6 +65,7 @@ describeWith(
       mkdirSync(join(ROOT, 'test/artifacts'), { recursive: true });
       writeFileSync(LOG, '');
       site = await startBareSite(resources);
+      await site.head.sh('mount --mkdir -t tmpfs -o mode=755 nas /mnt/nas');
     });
     afterAll(() => resources.disposeAsync());
 
@@ -87,6 +88,8 @@ describeWith(
       const output = await play(0, '--tags verify');
       for (const task of [0, 1]) expect(output).toContain(`Job 1 has run its task ${task}.`);
       expect(await json('drvm list')).toEqual([]);
+      expect(await json('backup repository show')).toMatchObject({ location: '/mnt/nas/drvs' });
+      expect(await json('backup schedule')).toMatchObject({ cron: '0 3 * * *' });
     });
 
     test('a person of Active Directory signs in, and their job in an automounted home runs through a drain', async () => {
@@ -153,10 +156,17 @@ END`);
       expect((await play(0)).match(/changed=\d+/g)).toEqual(Array(4).fill('changed=0'));
     });
 
-    test('the pool is on XFS, whose project quotas hold', async () => {
-      const proof = `cd /srv/drvs-pool; stat -f -c %T .; sh -s pool '' 1073741900 <<'SCRIPT'\n${PROVE_LIMIT}\nSCRIPT`;
-      await site.files.sh('apt-get install -qq --no-install-recommends quota e2fsprogs');
-      expect(await site.files.sh(proof)).toBe('xfs\na project quota\n');
+    test("a DRVM's quota holds over NFS, and a backup is restored within it", async () => {
+      await site.desk(
+        'drvs drvm create small --tenant physics --nodes 1 --cpu 1 --memory 512Mi --disk 1Gi --accounts shared',
+      );
+      expect(await site.desk('drvs drvm show small')).toContain('directory quota (1 GiB)');
+      const run = (script) => site.desk(`drvs run small sh -c '${script}'`);
+      expect(await run('fallocate -l 2G large 2>&1; rm -f large')).toMatch(/No space left|quota exceeded/);
+      await run('echo kept >note; ln -s note link');
+      await site.desk('drvs backup create small; drvs backup restore small --yes');
+      expect(await run('cat link')).toBe('kept\n');
+      await site.desk('drvs drvm delete --yes small');
     });
 
     test('a wrong password, a closed port and a squashed root are reported with their remedies', async () => {

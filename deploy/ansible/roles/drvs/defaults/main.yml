@@ -11,6 +11,13 @@ drvs_address: "{{ ansible_host | default(inventory_hostname) }}"
 # The first department. The final checks run in it.
 drvs_department: general
 
+# Required: where backups go. A folder of the server on another file system than the database and the pool, or s3:https://HOST/BUCKET.
+drvs_backup_repository: ""
+# S3 needs RESTIC_PASSWORD, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Keep a copy of the password outside the cluster.
+drvs_backup_secrets: {}
+# When all DRVMs and the control plane are backed up, in UTC. A schedule that the cluster already has stays.
+drvs_backup_schedule: 0 3 * * *
+
 # Lines of /etc/drvs/server.conf and /etc/drvs/agent.conf, such as {DATABASE_URL: postgresql://…} or {DRVS_SCRATCH: /scratch}.
 # A line that you remove here stays in the file.
 drvs_server_settings: {}
@@ -30,6 +37,7 @@ drvs_pool_options: vers=4.2,hard,lookupcache=positive
 # The folder that the host in drvs_pool_server exports.
 drvs_pool_folder: /srv/drvs-pool
 # An empty disk of that host, such as /dev/disk/by-id/…, which gets XFS and is mounted on that folder.
+# Without it, mount a file system for the pool alone there, with the option prjquota.
 drvs_pool_device: ""
 
 # The ports are opened wherever firewalld runs. true also installs and starts it.

@@ -19,3 +19,8 @@
     quiet: true
   vars:
     drvs_problems: "{{ lookup('template', 'problems.j2') | default('', true) | trim }}"
+
+- name: Check a pool that the playbook does not create
+  ansible.builtin.import_tasks: check-pool.yml
+  when: drvs_is_pool_server and drvs_pool_device == ''
+  tags: pool

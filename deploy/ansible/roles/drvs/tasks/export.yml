@@ -15,6 +15,22 @@
           Name an empty disk in drvs_pool_device, or mount this one on {{ drvs_pool_folder }} yourself and remove that variable.
       when: drvs_signatures.stdout.split() not in [[], ['xfs', 'drvs-pool']]
 
+    - name: Look for data without a signature
+      ansible.builtin.command:
+        argv: [cmp, --silent, --bytes=16M, "{{ drvs_pool_device }}", /dev/zero]
+      register: drvs_zeros
+      changed_when: false
+      failed_when: false
+      check_mode: false
+      when: drvs_signatures.stdout == ''
+
+    - name: Refuse a disk that is not blank
+      ansible.builtin.fail:
+        msg: >-
+          {{ drvs_pool_device }} of {{ inventory_hostname }} holds data of an unknown kind, and was left alone.
+          Name a blank disk in drvs_pool_device. If nobody needs this data, erase it with `blkdiscard --zeroout --length 16M`.
+      when: drvs_zeros.rc | default(0) != 0
+
     # Files below the mount point would disappear from the pool.
     - name: Check that the disk hides no files
       ansible.builtin.script: prepare-mount-point.sh {{ drvs_pool_folder | quote }} {{ drvs_pool_device | quote }}
@@ -39,12 +55,40 @@
       changed_when: true
       when: "'is free' in drvs_disk.stdout | default('')"
 
+    - name: Check the mount
+      ansible.builtin.import_tasks: check-pool.yml
+
 - name: Create the folders
   ansible.builtin.file:
-    path: "{{ item }}"
+    path: "{{ item.path }}"
     state: directory
+    mode: "{{ item.mode }}"
+  loop:
+    - { path: /etc/exports.d, mode: "0755" }
+    - { path: "{{ drvs_pool_folder }}", mode: "0755" }
+    - { path: "{{ drvs_pool_folder }}/quotas", mode: "0700" }
+    - { path: "{{ drvs_pool_folder }}/quotas/requests", mode: "0700" }
+    - { path: "{{ drvs_pool_folder }}/quotas/responses", mode: "0700" }
+
+- name: Install the program that sets quotas for the nodes
+  ansible.builtin.copy:
+    src: drvs-serve-quotas
+    dest: /usr/local/sbin/
     mode: "0755"
-  loop: ["{{ drvs_pool_folder }}", /etc/exports.d]
+
+- name: Write its units
+  ansible.builtin.template:
+    src: "{{ item }}.j2"
+    dest: /etc/systemd/system/{{ item }}
+    mode: "0644"
+  loop: [drvs-quotas.service, drvs-quotas.path]
+
+- name: Watch for requests
+  ansible.builtin.systemd:
+    name: drvs-quotas.path
+    daemon_reload: true
+    state: started
+    enabled: true
 
 - name: Export the pool to the nodes
   ansible.builtin.template:

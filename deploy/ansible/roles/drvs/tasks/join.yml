@@ -28,6 +28,12 @@
     not drvs_credential.stat.exists or drvs_agent_settings.DRVS_NODE_NAME | default(ansible_facts.hostname | lower)
     not in drvs_members.stdout | from_json | map(attribute='name')
 
+- name: Look for the quota command
+  ansible.builtin.stat:
+    path: "{{ drvs_quota_command }}"
+    get_checksum: false
+  register: drvs_quota
+
 # For a node that has joined, this checks it, and saves changed settings.
 - name: Join
   ansible.builtin.command:
@@ -36,7 +42,9 @@
       - join
       - "{{ 'http' if drvs_server_values.DRVS_TLS | default('on') in ['off', false] else 'https' }}://{{ drvs_server_address }}:{{ drvs_ports.api }}"
       - "{{ (drvs_enrolment.stdout | from_json).token if 'stdout' in drvs_enrolment else 'unused' }}"
-  environment: "{{ {'DRVS_HOST': drvs_address, 'DRVS_POOL': drvs_pool_mount} | combine(drvs_agent_settings) }}"
+  environment: >-
+    {{ {'DRVS_HOST': drvs_address, 'DRVS_POOL': drvs_pool_mount}
+       | combine({'DRVS_POOL_QUOTA_COMMAND': drvs_quota_command} if drvs_quota.stat.exists else {}, drvs_agent_settings) }}
   register: drvs_join
   changed_when: "'has joined' in drvs_join.stdout or 'was restarted' in drvs_join.stdout"
 

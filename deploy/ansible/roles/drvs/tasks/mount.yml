@@ -32,6 +32,18 @@
   ansible.builtin.script: probe-pool.sh {{ drvs_pool_mount | quote }}
   changed_when: false
 
+- name: Check that the pool cannot fill the database's file system
+  ansible.builtin.script: >-
+    check-apart.sh {{ drvs_pool_mount | quote }} {{ drvs_pool_remedy | quote }} {{ drvs_system_folders | join(' ') }}
+  changed_when: false
+
+- name: Install the program that asks the file server for quotas
+  ansible.builtin.copy:
+    src: drvs-pool-quota
+    dest: "{{ drvs_quota_command }}"
+    mode: "0755"
+  when: drvs_pool_host != ''
+
 - name: Make the folder a storage pool
   ansible.builtin.command:
     argv: [drvs-agent, init-pool, "{{ drvs_pool_mount }}"]

@@ -36,7 +36,7 @@
     wanted: >-
       {{ ['ca-certificates', 'curl', 'ipmitool', 'postgresql-client', 'restic'] * drvs_is_server
          + ['postgresql'] * needs_postgres
-         + ['nfs-kernel-server'] * drvs_is_pool_server
+         + ['nfs-kernel-server', 'quota', 'e2fsprogs'] * drvs_is_pool_server
          + ['xfsprogs'] * (drvs_is_pool_server and drvs_pool_device != '')
          + (drvs_agent_recommends + drvs_node_packages) * drvs_is_node
          + ['nfs-common'] * (drvs_is_node and drvs_export != '')

@@ -38,11 +38,12 @@
       changed_when: false
       failed_when: "'findings' not in drvs_doctor.stdout"
 
-    # Blocked UDP is only a warning for doctor, but jobs on several nodes need it.
+    # Blocked UDP is only a warning for doctor, but jobs on several nodes need it. So is a quota that does not hold.
     - name: Report the findings
       ansible.builtin.assert:
         that: >-
           drvs_doctor.rc == 0 and findings | selectattr('check', '==', 'ports') | list | length == 0
+          and findings | selectattr('detail', 'search', 'the quota command') | list | length == 0
         fail_msg: "{{ report }}"
         success_msg: "{{ report }}"
       vars:

@@ -28,6 +28,13 @@ drvs_export: >-
   {{ drvs_addresses[drvs_pool_host] ~ ':' ~ hostvars[drvs_pool_host].drvs_pool_folder | default(drvs_pool_folder)
      if drvs_pool_host else drvs_pool_source }}
 
+drvs_quota_command: /usr/local/sbin/drvs-pool-quota
+# Neither the pool nor backups may share a file system with these.
+drvs_system_folders: [/, /var/lib/postgresql, /var/lib/drvs-server]
+drvs_pool_remedy: >-
+  Give the pool a file system of its own, as with an empty disk in drvs_pool_device. docs/operating/cluster.md tells how to move a pool.
+drvs_backup_location: "{{ drvs_backup_repository | default('', true) | regex_replace('/+$', '') }}"
+
 drvs_architecture: "{{ {'x86_64': 'amd64', 'aarch64': 'arm64'}[ansible_facts.architecture] | default(ansible_facts.architecture) }}"
 drvs_package_names: "{{ ['drvs-nodejs'] * (drvs_is_server or drvs_is_node) + ['drvs', 'drvs-server'] * drvs_is_server + ['drvs-agent'] * drvs_is_node }}"
 drvs_package_files: >-
