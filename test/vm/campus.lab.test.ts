@@ -184,10 +184,14 @@ describeWith(
     test('an endless writer stops at the limit while others work', async () => {
       const other = await submit('beto', 'echo ready; until ls | grep -q go$; do sleep 2; done; echo done');
       await soon('it runs', () => outputOf('beto', other));
-      const script = 'cd /home/shared; fallocate -l 2020M ballast; cat /dev/zero >endless';
+      const script =
+        'cd /home/shared; touch ballast; until [ -s ballast ]; do sleep 1; done; cat /dev/zero >endless';
       const { pid } = await (
         await as('ana', 'POST', 'drvms/lab/processes', { program: 'bash', args: ['-c', script] })
       ).json();
+      await site.server.sh(
+        'until ls /export/pool/drvms/*/home/shared/ballast; do sleep 1; done 2>&1; fallocate -l 2020M /export/pool/drvms/*/home/shared/ballast',
+      );
       await soon('its owner is told', async () =>
         (await site.rest('GET', 'events?order=newest')).items.some(
           ({ data, text }) => data?.pid === pid && text.includes('was stopped because'),

@@ -160,6 +160,7 @@ export type SliceLayout = z.infer<typeof SliceLayout>;
 /** An owner is a host uid. Agents before 0.5.0 report none. */
 export const HomeMeasurement = z.object({
   usedBytes: z.number(),
+  files: z.number().optional(),
   owners: z.array(z.object({ owner: z.uint32(), bytes: z.number() })).optional(),
 });
 export type HomeMeasurement = z.infer<typeof HomeMeasurement>;

@@ -31,10 +31,12 @@ export const quotaStepOf = (limitBytes: number): number =>
   Math.max(1, Math.ceil(diskReserveOf(limitBytes) / GIB)) * GIB;
 export const MAX_QUOTA_STEPS = 3;
 
-/** The processes that the agents stop. In a brake's first round those are the writers, and in each later one all. */
+/** The processes that the agents stop. In a brake's first round those are the writers, in the second all but shells, and then all. */
 export const DiskBrakes = z.object({
   /** The round of the brake on all tasks. */
   all: z.int().min(0).optional(),
+  /** While `/home` is measured, each node stops the writers once its tasks have written that much. A new `serial` begins anew. */
+  pause: z.object({ serial: z.int(), afterBytes: z.number() }).optional(),
   owners: z.array(
     z.object({
       /** The host uid of the files that are over their limit. */

@@ -97,7 +97,7 @@ export function commandTests() {
 
   labTest('while /home is full, submissions are refused and jobs wait', async () => {
     const id = await submit('-H -a 1-20', 'true');
-    await bash('fallocate -l 1100M ballast');
+    await promisify(execFile)('fallocate', ['-l', '1100M', `${home}/ballast`]);
     await until('it is noticed', async () => (await drvm()).state === 'degraded');
     expect((await stack.rest('POST', 'drvms/lab/jobs', { script: '#!/bin/sh\n' })).body.code).toBe(
       'InsufficientResources',

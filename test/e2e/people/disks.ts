@@ -1,4 +1,5 @@
-import { globSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, globSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
 import { attempt, rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import {
@@ -35,6 +36,13 @@ const slowly = (mib) => `for part in $(seq ${mib}); ${WRITE_MIB}`;
 const endlessUntil = (name) => `until [ -e /home/shared/${name}.open ]; ${WRITE_MIB}`;
 const accountOf = async (name) => (await stack.list('drvms/lab/accounts')).find((each) => each.name === name);
 
+/** Enlarges a person's file from outside, which is quicker than writing it. */
+async function enlarge(path, size) {
+  const file = `${stack.data}/pool/drvms/${(await rest('GET', 'drvms/lab')).id}/home/${path}`;
+  await until(`${path} exists`, async () => existsSync(file));
+  execFileSync('fallocate', ['-l', size, file]);
+}
+
 async function save(user, body) {
   const response = await fetch(`${stack.url}/api/v1/drvms/lab/files/content?path=/home/${user}/saved`, {
     method: 'PUT',
@@ -67,8 +75,15 @@ export function diskTests() {
     );
   });
 
+  test('fallocate takes no space in a pool without quotas, and posix_fallocate and cp write instead', async () => {
+    const script = `fallocate -l 6G one; fallocate --posix -l 3M two; cp --sparse=never two three
+      du -m one; du -m --apparent-size two three; rm -f one two three`;
+    expect(await sh('ana', script)).toMatch(/Operation not supported\n0\tone\n3\ttwo\n3\tthree\n$/);
+  });
+
   test('an endless writer stops while a larger colleague works, and continues when there is room', async () => {
-    await sh('beto', 'fallocate -l 1300M ballast');
+    await sh('beto', 'touch ballast');
+    await enlarge('beto/ballast', '1300M');
     await until('it is measured', async () => (await accountOf('beto')).diskUsedBytes > 1300 * MIB);
     // It writes several times the brake's allowance, over many of the brake's polls.
     const job = await submit(
@@ -79,8 +94,9 @@ export function diskTests() {
     await untilOutput('beto', job, 'ready');
     const { pid } = await start(
       'ana',
-      `fallocate -l 1G /home/shared/ballast; ${endlessUntil('room')} >large; echo done`,
+      `touch /home/shared/ballast; ${endlessUntil('room')} >large; echo done`,
     );
+    await enlarge('shared/ballast', '1G');
     await untilStopped(pid, 'ana uses');
     await untilState('degraded');
     expect((await cli('carla', 'account', 'list', 'lab')).stdout.match(/^\w+(?=.*\(over\))/gm)).toEqual([
@@ -118,7 +134,8 @@ export function diskTests() {
     await expect(rest('PUT', 'drvms/lab/accounts/eva/disk-limit', { limitMiB: 1 })).rejects.toThrow(
       'has no account eva',
     );
-    await run('ssh lab@drvs fallocate -l 200M ballast');
+    await run('ssh lab@drvs touch ballast');
+    await enlarge('ana/ballast', '200M');
     const job = await submit('ana', '--mem=60 --hold', 'rm -f ballast upload');
     await drvs('account limit lab --disk 100Mi');
     await until('it applies', async () => {
@@ -152,13 +169,18 @@ export function diskTests() {
     await untilJob(job, { state: 'COMPLETED' });
   });
 
-  test('a deleted file that grows by fallocate counts too', async () => {
-    const script =
-      "exec 3>hidden; rm hidden; for size in $(seq 2100 100 6000); do fallocate -l $size'M' /proc/self/fd/3; sleep 0.3; done";
-    const { pid } = await start('ana', script);
+  test('a deleted file counts too', async () => {
+    await rest('PUT', 'drvms/lab/accounts/ana/disk-limit', { limitMiB: 100 });
+    const { pid } = await start(
+      'ana',
+      'exec >hidden; rm hidden; while :; do head -c 8M /dev/zero; sleep 0.05; done',
+    );
     await untilStopped(pid, 'ana uses');
-    expect((await accountOf('ana')).diskUsedBytes).toBeGreaterThan(2100 * MIB);
+    expect((await accountOf('ana')).diskUsedBytes).toBeGreaterThan(100 * MIB);
     await rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' }, 'ana');
+    await ended(pid);
+    await rest('PUT', 'drvms/lab/accounts/ana/disk-limit', { limitMiB: null });
+    await until('it applies', async () => (await accountOf('ana')).diskAllowedBytes > 200 * MIB);
     await untilState('running');
   });
 }

@@ -1,13 +1,14 @@
 /**
- * Enforces the limit of `/home` on a pool without quotas, the limits of its people on any pool, and a reserve in every pool.
+ * Enforces the limit of `/home` on a pool without quotas, the limits of its people on any pool, and the DRVM's share of every pool.
  * Measuring `/home` takes long, so the pool's free space shows when that is due. The agents then stop the processes that
- * write (host/disk-brake.ts).
+ * write (host/disk-brake.ts). While a measurement is pending, they stop them once they have written a bounded amount.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { DeletedFile, DiskBrakes } from '@drvs/contracts';
+import { DeletedFile, DiskBrakes, msg } from '@drvs/contracts';
 import { Deadline, within } from '@drvs/drvmm-core/async';
 import { SIGCONT } from '../processes/signals.js';
+import { PoolSpace, pollMsFor } from '../supervisor/files/pool-share.js';
 import { Parts } from '../supervisor/primary/parts.js';
 import { Task } from '../supervisor/primary/task.js';
 import { callPeer } from '../supervisor/slice/protocol.js';
@@ -15,19 +16,26 @@ import { OwnerBrakes } from './owner-brakes.js';
 import { PersonalDisks } from './personal-disks.js';
 
 const MIB = 1_048_576;
-/** The pool is read before this rate could use up the room that is left. */
-const FASTEST_BYTES_PER_MS = 4 * MIB;
-const POLL_MS = { min: 250, max: 3_000 };
+const IDLE_POLL_MS = 250;
+/** A measurement that takes less needs no pause. */
+const QUICK_MS = 50;
 /** Measuring waits this many times as long as it took. */
 const REST_FACTOR = 4;
 /** Growth under the brake, beyond what its allowance explains. */
-const ESCALATE_BYTES = 512 * MIB;
-/** While a person is over their limit, this much growth of the pool is measured. */
+const ESCALATE = { bytes: 128 * MIB, files: 1_000 };
+/** What tasks may write unmeasured: a part of the pool's free space, and at most a part of the limit or `minBytes`. */
+const GRACE = { ofPool: 1 / 16, ofLimit: 1 / 4, minBytes: 256 * MIB };
+/** While a person or the DRVM is over its limit, this much growth of the pool is measured. */
 const WATCHED_BYTES = 16 * MIB;
 /** While a task is stopped for a person, `/home` is measured this often, to find what they have removed. */
 const RECHECK_MS = 2_000;
 /** A measurement waits this long for a node to list its open files. */
 const NODE_WAIT_MS = 3_000;
+
+interface Amount {
+  bytes: number;
+  files: number;
+}
 
 export class DiskGuard {
   /** As `brake` of `task.usage`. */
@@ -36,16 +44,20 @@ export class DiskGuard {
   brakes: DiskBrakes | undefined;
   readonly #disks: PersonalDisks;
   readonly #owners: OwnerBrakes;
-  /** The usage at which that round began. */
-  #brakedAtBytes = 0;
-  /** Of the pool, at the last check. */
-  #freeBytes = 0;
-  /** What the pool has lost since the last measurement. Deletions elsewhere must not hide a writer, so gains do not count. */
-  #grownBytes = Number.POSITIVE_INFINITY;
+  /** The usage at the first measurement of that round, which includes what was written before the agents acted. */
+  #brakedAt: Amount | undefined;
+  /** At the last check. */
+  #space: PoolSpace | undefined;
+  /** What the pool has lost since the last measurement began. Deletions elsewhere must not hide a writer, so gains do not count. */
+  #grown: Amount = { bytes: Number.POSITIVE_INFINITY, files: Number.POSITIVE_INFINITY };
+  /** The growth that the running measurement will account for. */
+  #measuring: { bytes: number } | undefined;
+  #measurements = 0;
   /** By node, its latest list. */
   readonly #deleted = new Map<number, DeletedFile[]>();
   /** The accounts whose tasks have ended since the last check. A task can fill the disk between two checks. */
   readonly #endedUids = new Set<number>();
+  #hasTaskEnded = false;
   #rest = new Deadline(0);
   #recheck = new Deadline(0);
 
@@ -65,73 +77,119 @@ export class DiskGuard {
     while (!signal.aborted) {
       const isIdle =
         this.round === undefined &&
-        this.#endedUids.size === 0 &&
+        !this.#hasTaskEnded &&
+        !this.#measuring &&
+        !this.brakes?.pause &&
         !table.alive().some(({ state }) => state === 'running');
       // A pool that fails is reported by its own probe.
-      const roomBytes = isIdle ? 0 : await this.#check().catch(() => Number.POSITIVE_INFINITY);
-      await delay(Math.min(POLL_MS.max, Math.max(POLL_MS.min, roomBytes / FASTEST_BYTES_PER_MS)), undefined, {
-        ref: false,
-      });
+      const waitMs = isIdle ? IDLE_POLL_MS : await this.#check().catch(() => RECHECK_MS);
+      await delay(waitMs, undefined, { ref: false });
     }
   }
 
   noteEnd({ record: { account } }: Task): void {
+    this.#hasTaskEnded = true;
     if (account) this.#endedUids.add(account.uid);
   }
 
-  /** Undefined unless the task is braked for a person. */
+  /** Undefined if a full `/home` or pool is the reason. */
   reasonFor({ record }: Task): string | undefined {
-    return this.brakes && this.#owners.reasonFor(record);
+    const ofOwner = this.#disks.isMeasured ? this.#owners.reasonFor(record) : undefined;
+    if (ofOwner !== undefined) return ofOwner;
+    if (this.#leftFiles() < 0)
+      return String(msg`/home has more files than its share of the storage pool allows`);
+    return this.brakes?.pause && String(msg`it may have filled /home, which is being measured`);
   }
 
-  /** @returns how much may be written before the next check */
+  /** @returns the time until the next check */
   async #check(): Promise<number> {
     const { files, nodes } = this.deps;
-    const mayMeasure = this.#rest.hasPassed;
-    const unwatchedBytes = this.#unwatchedBytes();
-    if (mayMeasure) this.#endedUids.clear();
-    const { freeBytes, spareBytes } = await files.poolSpace();
-    this.#grownBytes += Math.max(0, this.#freeBytes - freeBytes);
-    this.#freeBytes = freeBytes;
-    if (mayMeasure && (this.#grownBytes > unwatchedBytes || this.#awaitsRoom())) await this.#measure();
+    const [before, space] = [this.#space, await files.poolSpace()];
+    this.#space = space;
+    this.#grown.bytes += Math.max(0, (before?.freeBytes ?? 0) - space.freeBytes);
+    this.#grown.files += Math.max(0, (before?.freeFiles ?? 0) - space.freeFiles);
+    if (!this.#measuring && (this.#rest.hasPassed || this.#isUrgent(space))) await this.#measureIfDue(space);
     const former = JSON.stringify([this.round, this.brakes]);
-    this.#setRound(this.#leftBytes() < 0 || spareBytes < 0);
-    this.brakes = this.#disks.isMeasured ? this.#personalBrakes(freeBytes, spareBytes) : undefined;
+    this.#setBrakes(space);
     if (JSON.stringify([this.round, this.brakes]) !== former) await nodes.sendSettings();
     this.#continueReleased();
-    const roomBytes = this.#unwatchedBytes();
-    return Math.min(spareBytes, Number.isFinite(roomBytes) ? roomBytes - this.#grownBytes : roomBytes);
+    // Under a brake, the agents poll.
+    if (this.round !== undefined) return IDLE_POLL_MS;
+    const waitMs = pollMsFor(this.#unwatchedBytes(space) - this.#grown.bytes);
+    return Number.isFinite(space.allowedFiles) ? Math.min(IDLE_POLL_MS, waitMs) : waitMs;
   }
 
-  #leftBytes(): number {
+  async #measureIfDue(space: PoolSpace): Promise<void> {
+    const { bytes, files } = this.#grown;
+    const isDue =
+      bytes > this.#unwatchedBytes(space) ||
+      files > Math.max(ESCALATE.files, this.#leftFiles()) ||
+      this.#awaitsRoom();
+    this.#endedUids.clear();
+    this.#hasTaskEnded = false;
+    if (!isDue) return;
+    this.#grown = { bytes: 0, files: 0 };
+    const done = this.#measure().finally(() => {
+      this.#measuring = undefined;
+    });
+    this.#measuring = { bytes };
+    await within(QUICK_MS, done);
+  }
+
+  /** The rest between measurements must neither prolong a pause nor endanger the pool. */
+  #isUrgent({ freeBytes, freeFiles }: PoolSpace): boolean {
+    const { bytes, files } = this.#grown;
+    const isPaused = ({ record }: Task): boolean =>
+      record.isBraked === true && !this.#owners.reasonFor(record);
+    return (
+      bytes > freeBytes * GRACE.ofPool ||
+      files > freeFiles * GRACE.ofPool ||
+      (this.brakes?.pause !== undefined && this.deps.table.alive().some(isPaused))
+    );
+  }
+
+  /** What the DRVM may still add, as last measured. */
+  #leftBytes({ roomBytes }: PoolSpace): number {
     const { hasQuota, disk } = this.deps.files;
-    return hasQuota ? Number.POSITIVE_INFINITY : disk.limitBytes - disk.usedBytes;
+    return hasQuota ? roomBytes : Math.min(roomBytes, disk.limitBytes - disk.usedBytes);
+  }
+
+  /** Zero while inodes are scarce and the files have not been counted. */
+  #leftFiles(): number {
+    const allowedFiles = this.#space?.allowedFiles ?? Number.POSITIVE_INFINITY;
+    return Number.isFinite(allowedFiles)
+      ? allowedFiles - (this.deps.files.usage.usedFiles ?? allowedFiles)
+      : allowedFiles;
   }
 
   /** How much the pool may grow before `/home` is measured. */
-  #unwatchedBytes(): number {
+  #unwatchedBytes(space: PoolSpace): number {
     const disks = this.#disks;
-    if (!disks.isMeasured) return this.#leftBytes();
+    const leftBytes = this.#leftBytes(space);
+    if (!disks.isMeasured) return leftBytes;
     if (this.#owners.isAnyoneOver) return WATCHED_BYTES;
     const working = this.deps.table.alive().flatMap(({ record }) => record.account?.uid ?? []);
     const rooms = [...new Set([...working, ...this.#endedUids])].map((uid) =>
       disks.roomOf(disks.ownerOf(uid)),
     );
     // Otherwise one person's earlier growth would be found together with that of another who fills the disk.
-    return Math.min(disks.shares.reserveBytes / 2, ...rooms);
+    return Math.min(disks.shares.reserveBytes / 2, Math.max(WATCHED_BYTES, leftBytes), ...rooms);
   }
 
   #awaitsRoom(): boolean {
     const { table, files } = this.deps;
-    if (!this.#disks.isMeasured) return files.usage.deletedBytes > 0;
+    if (!this.#disks.isMeasured && files.usage.deletedBytes > 0) return true;
     if (!this.#recheck.hasPassed) return false;
+    if (!this.#disks.isMeasured || this.#leftFiles() < 0) return this.round !== undefined;
     return files.usage.trouble !== null || table.alive().some(({ record }) => record.isBraked);
   }
 
   async #measure(): Promise<void> {
     const { files, peers } = this.deps;
     const beganMs = performance.now();
-    await files.usedBytes();
+    const { round } = this;
+    await files.usage.measureAnew();
+    if (round !== undefined && round === this.round) this.#escalate(round);
     if (this.#owners.isAnyoneOver) {
       const lists = this.#busyNodes().map((index) =>
         // A node of an earlier release has no such method.
@@ -139,7 +197,7 @@ export class DiskGuard {
       );
       this.#owners.tighten((await Promise.all(lists)).flatMap((list) => list ?? []));
     }
-    this.#grownBytes = 0;
+    this.#measurements++;
     this.#rest = new Deadline(REST_FACTOR * (performance.now() - beganMs));
     this.#recheck = new Deadline(RECHECK_MS);
   }
@@ -164,21 +222,45 @@ export class DiskGuard {
     return [...new Map(files.map((file) => [file.inode, file])).values()];
   }
 
-  #setRound(isOn: boolean): void {
-    const { usedBytes } = this.deps.files.disk;
-    if (!isOn) this.round = undefined;
-    else if (this.round === undefined || usedBytes > this.#brakedAtBytes + ESCALATE_BYTES) {
-      this.round = this.round === undefined ? 0 : this.round + 1;
-      this.#brakedAtBytes = usedBytes;
-    }
+  /** After a measurement that began in this round. */
+  #escalate(round: number): void {
+    const { disk, usage } = this.deps.files;
+    const now = {
+      bytes: disk.usedBytes,
+      files: this.#leftFiles() < 0 ? usage.usedFiles! : Number.POSITIVE_INFINITY,
+    };
+    const { bytes, files } = this.#brakedAt ?? now;
+    const hasGrown =
+      now.bytes > bytes + ESCALATE.bytes || (this.#leftFiles() < 0 && now.files > files + ESCALATE.files);
+    this.#brakedAt = hasGrown
+      ? undefined
+      : { bytes: Math.min(bytes, now.bytes), files: Math.min(files, now.files) };
+    if (hasGrown) this.round = round + 1;
   }
 
-  /** If a person who is braked has run into the pool's reserve, the others may use half of that. */
-  #personalBrakes(freeBytes: number, spareBytes: number): DiskBrakes {
-    this.#owners.update(this.deps.table.alive().map(({ record }) => record));
-    const isPoolFull =
-      spareBytes < 0 && -spareBytes > Math.min(this.#disks.shares.excessBytes, (freeBytes - spareBytes) / 2);
-    return { all: isPoolFull ? this.round : undefined, owners: this.#owners.inForce };
+  #setBrakes(space: PoolSpace): void {
+    const lacksFiles = this.#leftFiles() < 0;
+    if (this.#leftBytes(space) < 0 || lacksFiles) this.round ??= 0;
+    else [this.round, this.#brakedAt] = [undefined, undefined];
+    const { isMeasured, shares } = this.#disks;
+    if (isMeasured) this.#owners.update(this.deps.table.alive().map(({ record }) => record));
+    // If a person who is braked has overrun the DRVM's share of the pool, the others may still use a part of the reserve.
+    const isForAll =
+      !isMeasured || lacksFiles || -space.roomBytes > Math.min(shares.excessBytes, space.reserveBytes / 4);
+    const all = isForAll ? this.round : undefined;
+    const pause = all === undefined ? this.#pauseFor(space) : undefined;
+    this.brakes =
+      isMeasured || pause ? { all, pause, owners: isMeasured ? this.#owners.inForce : [] } : undefined;
+  }
+
+  /** Needed while the pool has lost more than the DRVM had left, and no measurement has shown who took it. */
+  #pauseFor(space: PoolSpace): DiskBrakes['pause'] {
+    const unmeasuredBytes = this.#grown.bytes + (this.#measuring?.bytes ?? 0);
+    if (unmeasuredBytes <= Math.max(WATCHED_BYTES, this.#leftBytes(space))) return undefined;
+    if (this.brakes?.pause?.serial === this.#measurements) return this.brakes.pause;
+    const ofLimit = Math.max(GRACE.minBytes, this.deps.files.disk.limitBytes * GRACE.ofLimit);
+    const graceBytes = Math.min(space.freeBytes * GRACE.ofPool, ofLimit);
+    return { serial: this.#measurements, afterBytes: graceBytes / Math.max(1, this.#busyNodes().length) };
   }
 
   /**

@@ -109,11 +109,11 @@ export class PersonalDisks implements PersonalLimits {
       return;
     }
     const { files } = this.deps;
-    const { spareBytes } = await files.poolSpace();
+    const { roomBytes } = await files.poolSpace();
     if (this.#stored === undefined) await this.#load();
-    this.shares.update(used, Math.min(files.disk.limitBytes, usedBytes + spareBytes));
+    this.shares.update(used, Math.min(files.disk.limitBytes, usedBytes + roomBytes));
     this.isMeasured = true;
-    await this.#extendQuota().catch(logFailure('extending the quota'));
+    await this.#extendQuota(roomBytes).catch(logFailure('extending the quota'));
     // The brake must not wait for a sync on a pool that a writer is flooding.
     this.#store().catch(logFailure('storing the disk shares'));
   }
@@ -129,10 +129,12 @@ export class PersonalDisks implements PersonalLimits {
     return this.accountOf(owner)?.name ?? 'the shared account';
   }
 
-  async #extendQuota(): Promise<void> {
+  /** @param roomBytes of the pool. Other DRVMs need most of it */
+  async #extendQuota(roomBytes: number): Promise<void> {
     const { files, slice } = this.deps;
     if (!files.hasQuota) return;
-    const taken = Math.floor(this.shares.excessBytes / quotaStepOf(files.disk.limitBytes));
+    const stepBytes = quotaStepOf(files.disk.limitBytes);
+    const taken = Math.floor(Math.min(this.shares.excessBytes, Math.max(0, roomBytes) / 2) / stepBytes);
     const steps = Math.min(MAX_QUOTA_STEPS, 1 + taken);
     if (this.#quota?.steps === steps && (steps === 1 || !this.#quota.repeat.hasPassed)) return;
     await slice.agent('home.extendQuota', { steps });

@@ -5,6 +5,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { DrvsError } from '@drvs/contracts';
+import { REQUIRE_SPARE } from '../pool/pool-reserve.js';
 import { type Child, startChild } from './child.js';
 
 const MISSING = 'no such image';
@@ -12,11 +13,11 @@ const MISSING = 'no such image';
  * $2: the id; $3: the archive; $4: a unique name; standard input: the digest.
  * An archive of a new size equals no stored image, so it is copied while its digest is still being computed.
  */
-const STORE = `set -e; umask 077; cd "$1"; mkdir -p images; cd images
+const STORE = `${REQUIRE_SPARE}set -e; umask 077; cd "$1"; mkdir -p images; cd images
 draft=".$2.$4.part"
 trap 'rm -f "$draft"' EXIT
 rm -f ."$2".*.part
-copy() { cp "$1" "$draft"; sync "$draft"; }
+copy() { require_spare . "$(stat -c %s "$1")"; cp "$1" "$draft"; sync "$draft"; }
 [ -n "$(find . -maxdepth 1 -name '*.tar' -size "$(stat -c %s "$3")c")" ] || copy "$3"
 read -r digest
 for same in "$digest".*.tar; do cmp -s "$same" "$3" && ln -f "$same" "$draft" 2>/dev/null && break; done

@@ -2,6 +2,7 @@ import { DrvsError, type Verdict } from '@drvs/contracts';
 import { POOL_MARKER, poolIdIn } from '@drvs/drvmm-core/storage';
 import { nfsProblem } from './nfs-options.js';
 import { runOnPool, unlessHung } from './pool-command.js';
+import { poolReserveOf } from './pool-reserve.js';
 
 export const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
 const NO_MARKER = 3;
@@ -11,7 +12,7 @@ const MAX_GIB = 1_000_000_000;
  * statfs is never served from a client's cache, so it notices a server that is gone.
  * Prints a line with its size and type, one with the options of an NFS mount, or an empty one, and then the marker. $2: test root's rights, by a write.
  */
-const PROBE = `system=$(stat -f -c '%b %S %T' "$1") || exit
+const PROBE = `system=$(stat -f -c '%b %a %S %T' "$1") || exit
 [ -f "$1/${POOL_MARKER}" ] || exit ${NO_MARKER}
 if [ "\${system##* }" = nfs ]; then
   options=$(findmnt -n -o OPTIONS -T "$1" | tail -n 1)
@@ -28,9 +29,11 @@ export class PoolHealth {
   state: string | DrvsError;
   /** What could be better about a pool that is usable. */
   warning: Verdict | undefined;
-  /** Of its file system, if that reports one. */
+  /** Of its file system without the reserve, if that reports one. */
   sizeGiB: number | undefined;
   isMooseFs = false;
+  /** What is free beyond the reserve. */
+  spareBytes = 0;
   onChange: () => void = () => {};
   #probe: Promise<void> | null = null;
 
@@ -54,13 +57,16 @@ export class PoolHealth {
     const { code, output, error } = await runOnPool(PROBE, this.path, testsRoot ? 'yes' : '');
     if (code === 0) {
       const [system = '', options, ...marker] = output.split('\n');
-      const [blocks = 0, blockBytes = 0] = system.split(' ').map(Number);
+      const [blocks = 0, available = 0, blockBytes = 0] = system.split(' ').map(Number);
       const problem = options ? nfsProblem(this.path, options.split(',')) : undefined;
       if (problem?.status === 'failed')
         throw new DrvsError('StateConflict', problem.detail, { hint: problem.remedy });
       this.warning = problem;
       this.isMooseFs = system.endsWith(' moosefs');
-      this.sizeGiB = blocks > 0 ? Math.min(MAX_GIB, Math.ceil((blocks * blockBytes) / 2 ** 30)) : undefined;
+      const reserveBytes = poolReserveOf(blocks * blockBytes);
+      this.sizeGiB =
+        blocks > 0 ? Math.min(MAX_GIB, Math.ceil((blocks * blockBytes - reserveBytes) / 2 ** 30)) : undefined;
+      this.spareBytes = available * blockBytes - reserveBytes;
       return poolIdIn(marker.join('\n'), this.path);
     }
     if (code === NO_MARKER) {

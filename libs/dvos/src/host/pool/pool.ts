@@ -180,6 +180,12 @@ export class Pool {
     return this.#limits.get(drvmId)?.hasQuota === true;
   }
 
+  /** Whether the DRVM has a quota, and could reach it without filling the pool. */
+  isConfined(drvmId: string): boolean {
+    const limit = this.#limits.get(drvmId);
+    return limit?.hasQuota === true && limit.homeGiB * GIB < this.#health.spareBytes;
+  }
+
   /** By the latest check. @returns the pool's id */
   requireUsable(): string {
     const { state } = this.#health;

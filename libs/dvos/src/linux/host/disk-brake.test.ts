@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { poll } from '@drvs/drvmm-core/async';
 import { expect, test } from '@jest/globals';
@@ -25,5 +25,33 @@ test('a stopped process is still reported after the hold has lapsed, and continu
     expect([await reaches('S'), brake.hasStopped(task)]).toEqual([true, false]);
   } finally {
     child.kill('SIGKILL');
+  }
+}, 30_000);
+
+test('a process that is spared as `rm` is stopped when its task writes on, but only after the grace', async () => {
+  // tmpfs does not feed the counters.
+  const folder = mkdtempSync('/var/tmp/drvs-brake-');
+  const script = `printf rm >/proc/$$/comm; read go
+    while :; do head -c 4M /dev/zero >file; rm file; echo; sleep 0.01; done`;
+  const child = spawn('sh', ['-c', script], { cwd: folder });
+  let writtenMiB = 0;
+  child.stdout.on('data', (lines) => {
+    writtenMiB += 4 * lines.length;
+  });
+  const task = { wasStarted: true, group: { pids: () => [child.pid] } } as never;
+  const brake = new DiskBrake(() => [task]);
+  const holds = (): boolean => {
+    brake.set(0, undefined, 100 * 2 ** 20);
+    return brake.hasStopped(task);
+  };
+  try {
+    holds();
+    child.stdin.write('\n');
+    expect(await poll(holds, { timeoutMs: 25_000, intervalMs: 10 })).toBe(true);
+    expect(writtenMiB).toBeGreaterThan(150);
+  } finally {
+    child.kill('SIGKILL');
+    brake.set(undefined);
+    rmSync(folder, { recursive: true, maxRetries: 5 });
   }
 }, 30_000);

@@ -6,19 +6,39 @@ import { readText } from '../../host/sysfs.js';
 import { writeNotice } from './stop-notice.js';
 import { Task } from './task.js';
 
-const POLL_MS = 100;
+/** The shorter one applies while processes write. */
+const POLL_MS = { busy: 20, quiet: 100 };
 /** The supervisor repeats its request each second. */
 const HOLD_MS = 3_000;
 /** Enough for logs, a shell's history and a saved notebook. */
 const ALLOWANCE_BYTES = 8 * 1_048_576;
+/**
+ * A task that writes this much so many times over is stopped whole, as it starts one writer after another.
+ * One fast writer counts once, however much it has written before it was stopped.
+ */
+const STRIKES = { bytes: 32 * 1_048_576, max: 4 };
+/** From this round on, shells and `rm` are stopped too. A new login still gets a shell. */
+const LAST_ROUND = 2;
 /** The init and the login server, which run from a copy (native/main.c). They carry the sessions in which people delete files. */
 const OWN_PROGRAM = /^(\/dev\/shm\/#|\/\.drvs\/bin\/)/;
+
+/** What a task has written under the brake. */
+interface Tally {
+  /** By host pid, at the last poll. */
+  counters: Map<number, number>;
+  /** Since the last strike. */
+  bytes: number;
+  strikes: number;
+}
 
 export class DiskBrake {
   /** By host pid, what it had written when the brake came on. */
   #written: Map<number, number> | undefined;
   /** The host pids that it has stopped. They outlast a hold that lapses, or nobody would learn of them and continue them. */
   #braked = new WeakMap<Task, Set<number>>();
+  #tallies = new WeakMap<Task, Tally>();
+  /** What the tasks may still write together before any is stopped. */
+  #graceBytes = 0;
   #round = 0;
   #notice: string | undefined;
   #until = new Deadline(0);
@@ -26,21 +46,24 @@ export class DiskBrake {
 
   constructor(private readonly tasks: () => readonly Task[]) {}
 
-  /** @param round undefined releases it. A higher one stops all processes, as the counters miss `fallocate`. */
-  set(round: number | undefined, notice?: string): void {
+  /** @param round undefined releases it. A higher one stops all processes, as some file systems do not feed the counters. */
+  set(round: number | undefined, notice?: string, graceBytes = 0): void {
     this.#notice = notice;
     if (round === undefined) this.#release();
-    else this.#hold(round);
+    else this.#hold(round, graceBytes);
   }
 
-  #hold(round: number): void {
+  #hold(round: number, graceBytes: number): void {
     this.#until = new Deadline(HOLD_MS);
-    if (this.#written && round > this.#round) this.#stop(() => true);
+    if (this.#written && round > this.#round)
+      for (const task of this.#startedTasks()) this.#stop(task, task.group.pids(), round < LAST_ROUND);
     this.#round = round;
-    this.#written ??= new Map(
-      this.tasks().flatMap(({ group }) => group.pids().map((pid) => [pid, writtenBytesOf(pid)])),
-    );
-    this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
+    this.#graceBytes = this.#written ? Math.min(this.#graceBytes, graceBytes) : graceBytes;
+    if (this.#written) return;
+    const tallies = this.tasks().map((task) => [task, tallyOf(countersOf(task))] as const);
+    this.#tallies = new WeakMap(tallies);
+    this.#written = new Map(tallies.flatMap(([, { counters }]) => [...counters]));
+    this.#pollAfter(POLL_MS.busy);
   }
 
   /** False again once those processes have been killed. */
@@ -65,30 +88,77 @@ export class DiskBrake {
   }
 
   #stopWatching(): void {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     [this.#timer, this.#written] = [undefined, undefined];
   }
 
-  #poll(): void {
-    if (this.#until.hasPassed) this.#stopWatching();
-    else this.#stop((pid) => writtenBytesOf(pid) - (this.#written!.get(pid) ?? 0) > ALLOWANCE_BYTES);
+  #pollAfter(delayMs: number): void {
+    this.#timer = setTimeout(
+      () => (this.#until.hasPassed ? this.#stopWatching() : this.#poll()),
+      delayMs,
+    ).unref();
   }
 
-  #stop(isWriter: (pid: number) => boolean): void {
-    for (const task of this.tasks().filter(({ wasStarted }) => wasStarted)) {
-      let notice = this.#notice;
-      for (const pid of task.group.pids().filter(isWriter)) {
-        try {
-          if (isNeededToDelete(pid)) continue;
-          process.kill(pid, 'SIGSTOP');
-          if (notice && !this.#braked.get(task)?.has(pid) && writeNotice(pid, notice)) notice = undefined;
-          this.#braked.set(task, (this.#braked.get(task) ?? new Set()).add(pid));
-        } catch {
-          // It has exited meanwhile.
-        }
+  #poll(): void {
+    const isWriter = ([pid, bytes]: [number, number]): boolean =>
+      bytes - (this.#written!.get(pid) ?? 0) > ALLOWANCE_BYTES;
+    let isBusy = false;
+    for (const task of this.#startedTasks()) {
+      const tally = this.#tallies.get(task) ?? tallyOf(new Map());
+      this.#tallies.set(task, tally);
+      const bytes = this.#advance(task, tally);
+      isBusy ||= bytes > ALLOWANCE_BYTES / 8;
+      this.#graceBytes -= bytes;
+      if (this.#graceBytes > 0) continue;
+      const writers = [...tally.counters].filter(isWriter).map(([pid]) => pid);
+      if (isStruckOut(tally, bytes)) this.#stop(task, task.group.pids(), false);
+      else this.#stop(task, writers, true);
+    }
+    this.#pollAfter(isBusy ? POLL_MS.busy : POLL_MS.quiet);
+  }
+
+  /** @returns what the task has written since the last poll, without the last writes of stopped processes */
+  #advance(task: Task, tally: Tally): number {
+    const [before, now] = [tally.counters, countersOf(task)];
+    tally.counters = now;
+    let bytes = 0;
+    for (const [pid, count] of now)
+      if (!this.#braked.get(task)?.has(pid)) bytes += count - (before.get(pid) ?? 0);
+    // Its parent has inherited the count of a process that has ended.
+    for (const [pid, count] of before) if (!now.has(pid)) bytes -= count;
+    return Math.max(0, bytes);
+  }
+
+  #startedTasks(): Task[] {
+    return this.tasks().filter(({ wasStarted }) => wasStarted);
+  }
+
+  #stop(task: Task, pids: readonly number[], sparesShells: boolean): void {
+    let notice = this.#notice;
+    for (const pid of pids) {
+      try {
+        if ((sparesShells && isNeededToDelete(pid)) || OWN_PROGRAM.test(readlinkSync(`/proc/${pid}/exe`)))
+          continue;
+        process.kill(pid, 'SIGSTOP');
+        if (notice && !this.#braked.get(task)?.has(pid) && writeNotice(pid, notice)) notice = undefined;
+        this.#braked.set(task, (this.#braked.get(task) ?? new Set()).add(pid));
+      } catch {
+        // It has exited meanwhile.
       }
     }
   }
+}
+
+const tallyOf = (counters: Map<number, number>): Tally => ({ counters, bytes: 0, strikes: 0 });
+
+const countersOf = ({ group }: Task): Map<number, number> =>
+  new Map(group.pids().map((pid) => [pid, writtenBytesOf(pid)]));
+
+function isStruckOut(tally: Tally, bytes: number): boolean {
+  tally.bytes += bytes;
+  if (tally.bytes < STRIKES.bytes) return false;
+  tally.bytes = 0;
+  return ++tally.strikes % STRIKES.max === 0;
 }
 
 /** With that of the children that it has reaped, so a loop of short writers counts too. */
@@ -99,5 +169,5 @@ function isNeededToDelete(pid: number): boolean {
   const [, name, fields = ''] = /\((.*)\) (.*)/s.exec(readText(`/proc/${pid}/stat`) ?? '') ?? [];
   const [, , , session, terminal] = fields.split(' ').map(Number);
   const isLoginShell = session === pid && terminal !== 0 && /sh$/.test(name ?? '');
-  return isLoginShell || name === 'rm' || OWN_PROGRAM.test(readlinkSync(`/proc/${pid}/exe`));
+  return isLoginShell || name === 'rm';
 }

@@ -11,18 +11,20 @@ import { Task } from './task.js';
 const BLOCK_BYTES = 512;
 const STAT_TIMEOUT_MS = 10_000;
 
-/** $1: the DRVM's folder. Prints each owner and their blocks. As in `du`, a file with several names counts once. */
+/** $1: the DRVM's folder. Prints each owner, their blocks and their files. As in `du`, a file with several names counts once. */
 export const MEASURE_OWNERS = `cd "$1/home" && find . -xdev -printf '%U %b %y %n %i\\n' 2>/dev/null |
-awk '$3 == "d" || $4 < 2 || !seen["i" $5]++ { blocks[$1 ""] += $2 }
-  END { for (owner in blocks) printf "%s %.0f\\n", owner, blocks[owner]; exit NR == 0 }'`;
+awk '$3 == "d" || $4 < 2 || !seen["i" $5]++ { blocks[$1 ""] += $2; files[$1 ""]++ }
+  END { for (owner in blocks) printf "%s %.0f %.0f\\n", owner, blocks[owner], files[owner]; exit NR == 0 }'`;
 
 /** @param output of MEASURE_OWNERS */
 export function measurementOf(output: string): HomeMeasurement {
-  const owners = rowsOf(output).map(([owner, blocks]) => ({
+  const rows = rowsOf(output);
+  const files = rows.reduce((sum, [, , count]) => sum + Number(count), 0);
+  const owners = rows.map(([owner, blocks]) => ({
     owner: Number(owner),
     bytes: Number(blocks) * BLOCK_BYTES,
   }));
-  return { usedBytes: owners.reduce((sum, { bytes }) => sum + bytes, 0), owners };
+  return { usedBytes: owners.reduce((sum, { bytes }) => sum + bytes, 0), files, owners };
 }
 
 /** NFS gives such files a name until they are closed, and a request to its server could hang. */

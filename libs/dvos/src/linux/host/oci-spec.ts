@@ -3,7 +3,7 @@
 import { TASK_UID } from '@drvs/contracts';
 import { AMX_MARK } from './checkpoint/cpu-profile.js';
 import { idMappings } from './id-mappings.js';
-import { SECCOMP_PROFILE, SECCOMP_PROFILE_WITHOUT_AMX } from './seccomp.js';
+import { seccompProfile } from './seccomp.js';
 import { drvmGidIn, idsOf, type SiteAccount } from './site-accounts.js';
 
 export interface Bind {
@@ -43,6 +43,8 @@ export interface OciOptions {
   maxOpenFiles?: number;
   /** Its programs may enable AMX, so it cannot be saved. */
   allowsAmx?: boolean;
+  /** `fallocate` and its like fail, as they could fill the pool. */
+  deniesInstantSpace?: boolean;
   /** A step of an image build: it runs as root of the user namespace, on a writable root. */
   build?: boolean;
 }
@@ -98,7 +100,7 @@ export function ociSpec(options: OciOptions) {
       rootfsPropagation: 'private',
       maskedPaths: MASKED.map((name) => `/proc/${name}`),
       readonlyPaths: READ_ONLY.map((name) => `/proc/${name}`),
-      seccomp: options.allowsAmx ? SECCOMP_PROFILE : SECCOMP_PROFILE_WITHOUT_AMX,
+      seccomp: seccompProfile(options),
     },
   };
 }

@@ -124,7 +124,7 @@ export class PersonalHomes {
   }
 
   async measure(): Promise<HomeMeasurement> {
-    return measurementOf(await this.#run(MEASURE_OWNERS, []));
+    return measurementOf(await this.#run(MEASURE_OWNERS, [], '', this.slice.sources.poolFolder));
   }
 
   close(): void {
@@ -137,8 +137,7 @@ export class PersonalHomes {
     return this.slice.sources.poolFolder;
   }
 
-  async #run(script: string, args: readonly string[], input = ''): Promise<string> {
-    const folder = this.#folder;
+  async #run(script: string, args: readonly string[], input = '', folder = this.#folder): Promise<string> {
     await this.slice.node.pool.ensureUsable();
     const options = { input, timeoutMs: TREE_TIMEOUT_MS };
     return execute('sh', ['-c', script, 'sh', folder, ...args], options).catch((error: unknown) => {

@@ -8,6 +8,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError, TaskIdentity } from '@drvs/contracts';
 import { runOnPool, unlessHung } from '../../host/pool/pool-command.js';
+import { REQUIRE_SPARE } from '../../host/pool/pool-reserve.js';
 import { execute } from '../../host/programs.js';
 import { listNames } from '../../host/sysfs.js';
 import { hostUid } from '../../supervisor/host/spec.js';
@@ -33,8 +34,9 @@ const CREATE = `mke2fs -q -t ext4 -b 4096 -i 8192 -m 0 -E "lazy_itable_init=1,la
 (${MOUNT}) && rmdir "$2/lost+found" && chmod 1777 "$2"`;
 /** $3: the copy. The name has ext4's mount count, because agents before 0.5 replace a copy and leave its checksum. */
 const CHECKSUM_FILE = `"$3.$(od -An -j1076 -N2 -tu2 "$3" | tr -d ' ').sum"`;
-const SAVE = `umask 077; trap 'rm -f "$3.part"' EXIT
-mkdir -p "\${3%/*}" && sync -f "$2" && cp --sparse=always "$1" "$3.part" && sync "$3.part" && rm -f "$3".*.sum && mv -T "$3.part" "$3"`;
+const SAVE = `${REQUIRE_SPARE}umask 077; trap 'rm -f "$3.part"' EXIT
+mkdir -p "\${3%/*}" && sync -f "$2" && require_spare "\${3%/*}" "$(du -B1 "$1" | cut -f 1)" &&
+cp --sparse=always "$1" "$3.part" && sync "$3.part" && rm -f "$3".*.sum && mv -T "$3.part" "$3"`;
 const compareWith = (image: string): string =>
   `{ cksum <"${image}" | cmp -s - "$sum" || { echo 'the copy is damaged: its checksum differs' >&2; exit 1; }; }`;
 /** dd drops the cached pages, so the second read comes from the storage. */

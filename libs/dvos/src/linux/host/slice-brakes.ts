@@ -8,12 +8,13 @@ export class SliceBrakes {
   readonly #ofOwners = new Map<number, DiskBrake>();
   /** By owner. */
   #orders = new Map<number, DiskBrakes['owners'][number]>();
+  #pauseSerial: number | undefined;
 
   constructor(private readonly tasks: () => readonly Task[]) {
     this.#all = new DiskBrake(tasks);
   }
 
-  set({ all, owners }: DiskBrakes): void {
+  set({ all, pause, owners }: DiskBrakes): void {
     const orders = new Map(owners.map((order) => [order.owner, order]));
     for (const [owner, brake] of this.#ofOwners) {
       if (orders.has(owner)) continue;
@@ -21,7 +22,10 @@ export class SliceBrakes {
       this.#ofOwners.delete(owner);
     }
     this.#orders = orders;
-    this.#all.set(all);
+    if (all === undefined && pause?.serial !== this.#pauseSerial) this.#all.set(undefined);
+    this.#pauseSerial = pause?.serial;
+    if (all === undefined && pause) this.#all.set(0, undefined, pause.afterBytes);
+    else this.#all.set(all);
     for (const { owner, round, notice } of owners) {
       if (!this.#ofOwners.has(owner) && this.#tasksOf(owner).length > 0)
         this.#ofOwners.set(owner, new DiskBrake(() => this.#tasksOf(owner)));

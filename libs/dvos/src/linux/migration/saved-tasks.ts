@@ -8,7 +8,8 @@
  * each task is on record as moving to its own node, so a slice that joins lets its frozen or held copy run.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError } from '@drvs/contracts';
+import { requireCheckpointRoom } from '../../supervisor/files/pool-share.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
@@ -17,7 +18,6 @@ import type { Freeze } from './freeze.js';
 import { failed, freezeAll, restoreIfRetired, revert, step, type Work } from './save-steps.js';
 import { about, forEach } from './several-tasks.js';
 
-const MIB = 1_048_576;
 /** Between requests to an agent that is restarting. */
 const RETIRE_RETRY_MS = 500;
 /** Begins the reason of a task that a failed save or resume has lost. */
@@ -73,8 +73,8 @@ export async function saveTasks(deps: SaveDeps, tasks: readonly Task[], record: 
   };
   const beforeDump = async (): Promise<void> => {
     await deps.table.flush();
-    await requirePoolSpace(
-      deps,
+    requireCheckpointRoom(
+      await deps.files.poolSpace(),
       all.reduce((sum, { expectedBytes = 0, bytes }) => sum + (bytes ? 0 : expectedBytes), 0),
     );
     requireSavable();
@@ -89,7 +89,7 @@ export async function saveTasks(deps: SaveDeps, tasks: readonly Task[], record: 
     await step(all, ({ task, attempt }) => attempt.call(task.index, 'checkpoint.store', {}), deps.signal);
     // The output that the inits have handed over must be stored too.
     await deps.table.flush();
-    await requirePoolSpace(deps, 0);
+    requireCheckpointRoom(await deps.files.poolSpace(), 0);
     requireSavable();
     await commitAndRetire(deps, all, record);
   } catch (error) {
@@ -105,16 +105,6 @@ export async function saveTasks(deps: SaveDeps, tasks: readonly Task[], record: 
   }
   await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
   deps.nodes.routeLater();
-}
-
-async function requirePoolSpace({ files }: SaveDeps, bytes: number): Promise<void> {
-  const { spareBytes } = await files.poolSpace();
-  if (bytes <= spareBytes) return;
-  throw new DrvsError(
-    'InsufficientResources',
-    msg`the storage pool lacks ${Math.ceil((bytes - spareBytes) / MIB)} MiB for its checkpoint`,
-    { hint: 'Free space in the storage pool, or wait until the job has ended.' },
-  );
 }
 
 /** A frozen task that does not end as asked may have run on, which makes its checkpoint stale. */

@@ -14,12 +14,18 @@ const MEASURING_SHARE = 1 / 20;
 /** A measurement that takes less is repeated for each list of the accounts, which waits this long for it. */
 const QUICK_MS = 1_000;
 
-/** Prints the mode and the bytes. The quota's columns are the current value, the soft and the hard limit. */
+/**
+ * Prints the mode, the bytes and, once half of the pool's inodes are used, the number of files.
+ * The quota's columns are the current value, the soft and the hard limit.
+ */
 const MEASURE = `cd "$1/home" || exit
 if [ -e "$(stat -c %m .)/.masterinfo" ]; then
   mfsgetquota -n . 2>/dev/null | grep -E '^ *length *[|] *[0-9]+ *[|][^|]*[|] *[0-9]' | sed 's/[^|]*|/quota/' | grep . && exit
 fi
-echo measured $(du -sxB1 . 2>/dev/null)`;
+report=$(du -sxB1 . 2>&1)
+case $report in *'Permission denied'*) mode=partial ;; *) mode=measured ;; esac
+set -- $(stat -f -c '%c %d' ../state)
+echo $mode $(printf '%s\\n' "$report" | tail -n 1 | cut -f 1) $([ "$1" -le $((2 * $2)) ] || du -sx --inodes . 2>/dev/null)`;
 
 /** The limits of people. Once they are measured, they decide in place of the DRVM's limit. A uid is an account's. */
 export interface PersonalLimits {
@@ -44,6 +50,8 @@ export class HomeUsage {
   /** True when the pool itself stops writes at the limit. */
   hasQuota = false;
   usedBytes = 0;
+  /** Undefined unless they were counted. */
+  usedFiles: number | undefined;
   /** Of deleted files that are still open. `usedBytes` includes it. */
   deletedBytes = 0;
   #measuring: Promise<void> | null = null;
@@ -59,6 +67,8 @@ export class HomeUsage {
     private readonly limitGiB: () => number,
     /** For a process that cannot read all files. */
     private readonly measureAsRoot?: () => Promise<HomeMeasurement>,
+    /** For when the account has closed a folder to itself. */
+    private readonly measureClosed?: () => Promise<HomeMeasurement>,
   ) {}
 
   /** An empty directory takes some space too. */
@@ -120,7 +130,7 @@ export class HomeUsage {
 
   /** Measures again. If that takes long, the last result decides. @throws DrvsError Timeout when there is none */
   async latest(): Promise<number> {
-    await within(POOL_TIMEOUT_MS, this.#measureAnew());
+    await within(POOL_TIMEOUT_MS, this.measureAnew());
     if (this.#isKnown) return this.usedBytes;
     throw new DrvsError('Timeout', 'the size of /home has not been measured yet', {
       hint: 'Try again later. If it persists, check the storage pool.',
@@ -134,7 +144,7 @@ export class HomeUsage {
         ? uid === undefined || this.#limits.fits(uid, bytes)
         : this.hasQuota || this.usedBytes + bytes <= this.limitBytes;
     // Files may have been removed since. If measuring takes long, the last result decides.
-    if (!fits()) await unlessHung(this.access.pool, this.#measureAnew()).catch(() => {});
+    if (!fits()) await unlessHung(this.access.pool, this.measureAnew()).catch(() => {});
     if (!fits()) {
       if (this.#limits) throw this.#limits.refusal(uid!, refused);
       const { usedBytes, limitBytes } = this;
@@ -152,7 +162,7 @@ export class HomeUsage {
   }
 
   /** A measurement that is under way may have missed the latest changes. */
-  #measureAnew(): Promise<void> {
+  measureAnew(): Promise<void> {
     return Promise.resolve(this.#measuring).then(() => this.measure());
   }
 
@@ -172,14 +182,21 @@ export class HomeUsage {
 
   async #measureAsSelf(): Promise<HomeMeasurement | null> {
     const { line } = await this.access.command(MEASURE, this.folder);
-    const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(line) ?? [];
+    const [, mode, bytes, files] = /^(quota|measured|partial) +(\d+)(?: (\d+))?/.exec(line) ?? [];
     this.hasQuota ||= mode === 'quota';
-    return bytes === undefined ? null : { usedBytes: Number(bytes) };
+    const found =
+      bytes === undefined ? null : { usedBytes: Number(bytes), files: Number(files) || undefined };
+    // An agent of 0.5.0 refuses this for a shared account.
+    return (mode === 'partial' && (await this.measureClosed?.().catch(() => null))) || found;
   }
 
-  async #record({ usedBytes, owners }: HomeMeasurement, deleted: readonly DeletedFile[]): Promise<void> {
+  async #record(
+    { usedBytes, files, owners }: HomeMeasurement,
+    deleted: readonly DeletedFile[],
+  ): Promise<void> {
     this.deletedBytes = deleted.reduce((sum, { bytes }) => sum + bytes, 0);
     this.usedBytes = usedBytes + this.deletedBytes;
+    this.usedFiles = files;
     this.#isKnown = true;
     const used = new Map<number, number>();
     for (const { owner = 0, bytes } of [...(owners ?? []), ...deleted])

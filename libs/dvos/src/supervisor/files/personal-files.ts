@@ -3,9 +3,7 @@
 import {
   ArchiveMethods as ArchiveContracts,
   DrvsError,
-  HomeMeasurement,
   hasTag,
-  LinuxServices,
   methodsWhere,
   NOBODY_UID,
   RpcCallOptions,
@@ -47,9 +45,6 @@ export class PersonalFiles {
   ) {
     this.methods = this.#forward(Object.keys(ArchiveContracts));
   }
-
-  readonly measure = async (): Promise<HomeMeasurement> =>
-    LinuxServices['home.measure'].result.parse((await this.agent('home.measure', {})).result);
 
   /** @param uid inside a task; undefined for the shared account */
   filesOf(uid: number | undefined): HomeFileMethods {

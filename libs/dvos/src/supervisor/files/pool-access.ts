@@ -1,5 +1,5 @@
 /**
- * A supervisor's way to its pool. Work runs in two queues, one at a time each, so a hung mount holds at most two of
+ * A supervisor's way to its pool. Work runs in three queues, one at a time each, so a hung mount holds at most three of
  * libuv's four threads. A child process probes the pool; while that hangs, all work is refused.
  */
 
@@ -17,14 +17,14 @@ const FULL_BELOW_BYTES = 1_048_576;
 const NEEDS_NEW_MOUNT = /No such file or directory|Transport endpoint is not connected/;
 const PROBE = `stat -f -c '%a %S' "$1/home"`;
 
-/** The user's files must not delay the supervisor's own state. */
-export type Queue = 'files' | 'state';
+/** The user's files must not delay the supervisor's own state, and a slow sync of that must not delay the disk guard. */
+export type Queue = 'files' | 'state' | 'space';
 
 export class PoolAccess {
   readonly pool: string;
   /** By the latest probe. */
   isFull = false;
-  readonly #queues = { files: new SerialQueue(), state: new SerialQueue() };
+  readonly #queues = { files: new SerialQueue(), state: new SerialQueue(), space: new SerialQueue() };
   readonly #busySince = new Map<Queue, number>();
   readonly #waiting = new Set<{ queue: Queue | null; refuse: (error: DrvsError) => void }>();
   readonly #timer = setInterval(() => void this.#watch(), PROBE_EVERY_MS).unref();

@@ -286,9 +286,11 @@ describeAsRoot('a full pool', () => {
     try {
       await small.call('file.write', { path: '/home/thesis' }, 'chapter 1');
       const refused = failure('InsufficientResources', 'is full');
+      // It would fit, and leave nothing for other DRVMs.
       await expect(
-        small.call('file.write', { path: '/home/big' }, randomBytes(5 * MIB)),
+        small.call('file.write', { path: '/home/big' }, randomBytes(3.875 * MIB)),
       ).rejects.toMatchObject(refused);
+      expect(() => fs.writeFileSync(join(small.home, 'big'), randomBytes(5 * MIB))).toThrow('ENOSPC');
       await untilFull(true);
       await expect(small.files.requireRoom()).rejects.toMatchObject(refused);
       expect(String((await small.call('file.read', { path: '/home/thesis' })).body)).toBe('chapter 1');

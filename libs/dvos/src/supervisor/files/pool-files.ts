@@ -9,13 +9,16 @@ import {
   type DiskCounters,
   DrvsError,
   type FileStat,
+  type HomeMeasurement,
   hostUidOf,
+  LinuxServices,
   type LinuxSpec,
   msg,
   RpcContext,
   TASK_UID,
   WithBody,
 } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { CallAgent } from '../../driver/container.js';
 import type { ArchiveMethods, FileMethods } from '../../driver/methods.js';
 import { Directory, readAt, systemError, unless } from './directory.js';
@@ -25,7 +28,8 @@ import { APPEND, HomeFileMethods, homeFileMethods } from './home-files.js';
 import { HomeUsage } from './home-usage.js';
 import { type HomeFolder, Lookup } from './lookup.js';
 import { PersonalFiles } from './personal-files.js';
-import { PoolAccess } from './pool-access.js';
+import { PoolAccess, type Queue } from './pool-access.js';
+import { PoolShare, type PoolSpace } from './pool-share.js';
 import type { PoolShell } from './pool-shell.js';
 
 /** Longer than a client needs from an upload to the start of its program. */
@@ -34,8 +38,8 @@ const SWEEP_EVERY_MS = 10 * 60_000;
 /** The sticky bit marks an upload as temporary. */
 const TEMPORARY = 0o1000;
 const INPUT_PIECE_BYTES = 65_536;
-/** What the disk brake keeps free in every pool. */
-const POOL_RESERVE = { share: 0.02, maxBytes: 2 ** 30 };
+/** Uploads rely this long on a reading of the pool's free space. */
+const ROOM_KNOWN_MS = 100;
 
 export interface PoolFilesOptions {
   folder: string;
@@ -58,6 +62,8 @@ export class PoolFiles {
   readonly #archives: Pick<HomeArchives, 'methods' | 'recover' | 'close'>;
   /** With personal accounts, the agent opens all files of `/home`. */
   readonly #personal: PersonalFiles | undefined;
+  readonly #share = new PoolShare();
+  #uploadRoom = { bytes: 0, known: new Deadline(0) };
   #linux: LinuxSpec;
   #sweep: NodeJS.Timeout | undefined;
 
@@ -66,7 +72,15 @@ export class PoolFiles {
     this.#home = { folder, owner: hostUidOf(linux, TASK_UID) };
     this.#access = new PoolAccess(folder, restart);
     this.#personal = linux.accounts && new PersonalFiles(agent!, linux.accounts === 'site');
-    this.#usage = new HomeUsage(this.#access, folder, () => this.#linux.homeGiB, this.#personal?.measure);
+    const measureAsRoot = async (): Promise<HomeMeasurement> =>
+      LinuxServices['home.measure'].result.parse((await agent!('home.measure', {})).result);
+    this.#usage = new HomeUsage(
+      this.#access,
+      folder,
+      () => this.#linux.homeGiB,
+      this.#personal && measureAsRoot,
+      agent && measureAsRoot,
+    );
     this.#usage.hasQuota = hasQuota;
     this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage);
     this.methods = { ...this.methodsAs(undefined), ...this.#archives.methods };
@@ -119,8 +133,9 @@ export class PoolFiles {
   }
 
   /** Counts bytes that an SFTP server is about to write. @throws DrvsError InsufficientResources */
-  reserveUpload(bytes: number, uid?: number): Promise<void> {
-    return this.#usage.reserve(bytes, 'the upload does not fit', uid);
+  async reserveUpload(bytes: number, uid?: number): Promise<void> {
+    await this.#usage.reserve(bytes, 'the upload does not fit', uid);
+    await this.#reserveInPool('the upload', bytes);
   }
 
   /** Of /home, as last measured. */
@@ -128,7 +143,10 @@ export class PoolFiles {
     return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };
   }
 
-  get usage(): Pick<HomeUsage, 'attach' | 'deletedBytes' | 'diskOf' | 'isOverLimit' | 'refresh' | 'trouble'> {
+  get usage(): Pick<
+    HomeUsage,
+    'attach' | 'deletedBytes' | 'diskOf' | 'isOverLimit' | 'measureAnew' | 'refresh' | 'trouble' | 'usedFiles'
+  > {
     return this.#usage;
   }
 
@@ -136,12 +154,10 @@ export class PoolFiles {
     return this.#usage.hasQuota;
   }
 
-  /** `spareBytes` is what is free beyond the pool's reserve. */
-  async poolSpace(): Promise<{ freeBytes: number; spareBytes: number }> {
-    const { bavail, blocks, bsize } = await this.guard(() => statfs(join(this.#home.folder, 'state')));
-    const freeBytes = bavail * bsize;
-    const reserveBytes = Math.min(POOL_RESERVE.maxBytes, blocks * bsize * POOL_RESERVE.share);
-    return { freeBytes, spareBytes: blocks > 0 ? freeBytes - reserveBytes : Number.POSITIVE_INFINITY };
+  async poolSpace(): Promise<PoolSpace> {
+    const status = await this.guard(() => statfs(join(this.#home.folder, 'state')), 'space');
+    const { limitBytes, usedBytes, measuredMiB } = this.#usage;
+    return this.#share.of(status, limitBytes, measuredMiB === undefined ? undefined : usedBytes);
   }
 
   get measuredMiB(): number | undefined {
@@ -154,9 +170,9 @@ export class PoolFiles {
   }
 
   /** Runs the supervisor's own work in `state/`, one at a time. A full or hung pool becomes a DrvsError. */
-  async guard<T>(work: () => Promise<T>): Promise<T> {
+  async guard<T>(work: () => Promise<T>, queue: Queue = 'state'): Promise<T> {
     try {
-      return await this.#access.run('state', work);
+      return await this.#access.run(queue, work);
     } catch (error) {
       const explained = fileError(error, this.#access.pool, "the DRVM's state", 'accessed');
       throw ['InsufficientResources', 'StateConflict'].includes(explained.code) ? explained : error;
@@ -315,7 +331,19 @@ export class PoolFiles {
 
   async #reserve(path: string, { length }: Uint8Array, uid?: number): Promise<void> {
     await this.#usage.reserve(length, msg`${path} could not be ${'written'}`, uid);
+    await this.#reserveInPool(path, length);
     this.counters.writtenBytes += length;
+  }
+
+  async #reserveInPool(path: string, bytes: number): Promise<void> {
+    if (this.#uploadRoom.known.hasPassed || bytes > this.#uploadRoom.bytes) {
+      const { roomBytes, allowedFiles } = await this.poolSpace();
+      const hasInodes = (this.#usage.usedFiles ?? 0) <= allowedFiles;
+      this.#uploadRoom = { bytes: hasInodes ? roomBytes : 0, known: new Deadline(ROOM_KNOWN_MS) };
+    }
+    if (bytes > this.#uploadRoom.bytes)
+      throw fileError(systemError('ENOSPC'), this.#access.pool, path, 'written');
+    this.#uploadRoom.bytes -= bytes;
   }
 
   /** Removes marked uploads that a killed client or a crash left behind. */

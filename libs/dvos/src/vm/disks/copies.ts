@@ -3,6 +3,7 @@
 import { type DiskCopy, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { REQUIRE_SPARE } from '../../host/pool/pool-reserve.js';
 import { DISK_FUNCTIONS, type GuestDisk, guestStem, type RunScript } from './disk-set.js';
 
 const FOLDER = '/pool/work/copies';
@@ -24,11 +25,13 @@ export async function copyFiles(
   folder: string,
   expected: number,
 ): Promise<void> {
+  const room =
+    'require_spare "$2" "$(du -cB1 /dev/null $(disks_of "$1") 2>/dev/null | tail -n 1 | cut -f 1)"';
   const small = 'for file in "$1.firmware" "$1.identity"; do [ ! -e "$file" ] || cp "$file" "$2"; done';
   const disks = `[ "$(disks_of "$1" | wc -l)" -ge "$3" ] || { echo 'its disk is missing from the storage pool' >&2; exit 1; }
 finish_restore "$1"; for file in $(disks_of "$1"); do qemu-img convert -f qcow2 -O qcow2 "$file" "$2/\${file##*/}"; done`;
   await run(
-    `${DISK_FUNCTIONS}true </pool/home; mkdir -p "$2"; ${small}; ${qmp ? '' : disks}`,
+    `${DISK_FUNCTIONS}${REQUIRE_SPARE}true </pool/home; mkdir -p "$2"; ${room}; ${small}; ${qmp ? '' : disks}`,
     guestStem(number),
     folder,
     expected,

@@ -20,6 +20,7 @@ import type { Basics } from '../../supervisor/primary/kind.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { VmResult } from '../protocol.js';
 import { type GuestRecord, type Jail, noSuchGuest, partsOf, writeGuestRecords } from '../record.js';
+import { DiskLimit } from './disk-limit.js';
 import { Guest } from './guest.js';
 import { Lan } from './lan.js';
 import type { Slices } from './slices.js';
@@ -40,6 +41,7 @@ interface GuestsDeps
 export class Guests {
   readonly all: Guest[];
   readonly lan: Lan | null;
+  readonly diskLimit: DiskLimit;
   readonly counters: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
   /** By slice, as last listed. */
   readonly jails = new Map<number, VmResult<'vm.list'>>();
@@ -70,6 +72,7 @@ export class Guests {
     isStorageOnly: boolean,
   ) {
     this.isHeld = isStorageOnly;
+    this.diskLimit = new DiskLimit(deps.files);
     this.lan = this.spec.guests > 1 ? new Lan() : null;
     const storeLater = (): void => {
       this.#isOutdated = true;
@@ -139,6 +142,7 @@ export class Guests {
   }
 
   async watch(): Promise<void> {
+    void this.diskLimit.watch(this.deps.signal, () => this.wake());
     while (!this.deps.signal.aborted) {
       this.#isDue = false;
       await this.change(async () => {});

@@ -56,6 +56,11 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
       guest: guest.name,
     });
   }
+  if (guests.diskLimit.awaited !== null && !shutdown) {
+    guest.problem = `it is paused until ${guests.diskLimit.awaited}`;
+    if (status === 'running') await qmp.call('stop');
+    return;
+  }
   if (status === 'io-error') await checkIoError(guests, guest);
   else guest.problem = null;
   if (status !== 'running') await qmp.call('cont');

@@ -3,6 +3,7 @@
 import { DrvsError, msg, type SuspendResult, type VmRoom } from '@drvs/contracts';
 import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { requireCheckpointRoom } from '../../supervisor/files/pool-share.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { qcow2Node } from '../qemu/command-line.js';
 import { readGrowth } from '../qemu/hotplug.js';
@@ -38,6 +39,12 @@ export const isSuspended = ({ all }: Guests): boolean => all.some(({ record }) =
 export async function suspendGuests(guests: Guests, signal: AbortSignal): Promise<SuspendResult> {
   const { running, deps, slices } = guests;
   const beganMs = performance.now();
+  const sizesMiB = running.flatMap(({ instance }) => [
+    instance.memoryMiB,
+    ...instance.shares.map(({ sizeMiB }) => sizeMiB),
+  ]);
+  if (running.length > 0)
+    requireCheckpointRoom(await deps.files.poolSpace(), sizesMiB.reduce((sum, size) => sum + size) * 2 ** 20);
   await unlessAborted(Promise.all(running.map(syncDisk)), signal);
   await Promise.all(running.map(({ qmp }) => qmp.call('stop')));
   try {
