@@ -151,7 +151,7 @@ describe('the configuration of DRVMs and nodes', () => {
   });
 
   test('directories are made, renamed and removed', async () => {
-    const changes = `mutation{makeDirectory(drvm:"fisica",path:"/a"){path} renameFile(drvm:"fisica",from:"/a",to:"/b"){path}
+    const changes = `mutation{makeDirectory(drvm:"fisica",path:"/a"){path} renameFile(drvm:"fisica",from:"/a",to:"/b",replace:true){path}
       removeFile(drvm:"fisica",path:"/b",recursive:true)}`;
     expect(await ask(changes, by(member))).toEqual({
       data: { makeDirectory: { path: '/a' }, renameFile: { path: '/b' }, removeFile: '/b' },

@@ -406,6 +406,24 @@ describe('files', () => {
     expect(files.content.size).toBe(0);
   });
 
+  test('are replaced by a rename only on request, even in a container that ignores `noReplace`', async () => {
+    await put('/draft', 'draft');
+    await put('/thesis', 'thesis');
+    const names = { from: '/draft', to: '/thesis' };
+    await expect(rest('POST', 'drvms/fisica/files/rename', names)).rejects.toMatchObject({
+      code: 'AlreadyExists',
+    });
+    const upload = await fetch(url('drvms/fisica/files/content?path=/thesis&replace=false'), {
+      method: 'PUT',
+      headers: { ...bearer(token), ...octets },
+      body: '',
+    });
+    expect(upload.status).toBe(409);
+    expect([...files.content].map(String)).toEqual(['/draft,draft', '/thesis,thesis']);
+    await rest('POST', 'drvms/fisica/files/rename', { ...names, replace: true });
+    expect([...files.content].map(String)).toEqual(['/thesis,draft']);
+  });
+
   test('are listed, looked at, moved and removed, and errors say what is wrong', async () => {
     await rest('POST', 'drvms/fisica/files/directories', { path: '/data', parents: true });
     await put('/data/a', 'hello');

@@ -122,7 +122,11 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
       { path: pathOf('a/one'), parents: true },
       { at: 1, body: Buffer.from('text') },
     );
-    await drvm.call('file.rename', { from: pathOf('a/one'), to: pathOf('a/two') });
+    await drvm.call('file.write', { path: pathOf('a/other') }, { body: Buffer.from('other') });
+    await drvm.call('file.rename', { from: pathOf('a/one'), to: pathOf('a/two'), noReplace: true });
+    await expect(
+      drvm.call('file.rename', { from: pathOf('a/other'), to: pathOf('a/two'), noReplace: true }),
+    ).rejects.toMatchObject({ code: 'AlreadyExists' });
     expect(String(await drvm.read(pathOf('a/two'), 1))).toBe('text');
     await drvm.call('file.remove', { path: pathOf('a'), recursive: true }, { at: 1 });
     await expect(drvm.call('file.stat', { path: pathOf('a') })).rejects.toMatchObject({ code: 'NotFound' });

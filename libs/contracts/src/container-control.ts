@@ -747,6 +747,8 @@ export const ContainerMethods = {
       to: z.string(),
       /** `from` is a new version of the file `to`, and takes this over from it. */
       keep: z.enum(['owner', 'owner-and-mode']).optional(),
+      /** Fails with AlreadyExists if `to` exists. */
+      noReplace: z.boolean().optional(),
       draftOf: UploadTarget.optional(),
     }),
     result: z.object({}),

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <ftw.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 
 /* Appends three strings: the numbers, the name, and the target of a link. */
 static int describe(int directory, const char *name, bool follows, Buffer *result) {
@@ -81,6 +82,16 @@ static int remove_entry(const char *path, const struct stat *info, int kind, str
   return remove(path);
 }
 
+static int rename_no_replace(const char *from, const char *to) {
+  struct stat info;
+  if (syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) return 0;
+  if (errno != EINVAL && errno != ENOSYS) return -1;
+  /* NFS and some other file systems lack the flag. */
+  if (lstat(to, &info) < 0) return rename(from, to);
+  errno = EEXIST;
+  return -1;
+}
+
 int guest_files(const GuestRequest *request, Buffer *result) {
   const char *path = request->path;
   const long long *numbers = request->numbers;
@@ -90,7 +101,7 @@ int guest_files(const GuestRequest *request, Buffer *result) {
   if ASKS("mkdir") return mkdir(path, 0755);
   if ASKS("create") return mknod(path, S_IFREG | (numbers[0] & 07777), 0);
   if ASKS("symlink") return symlink(request->data, path);
-  if ASKS("rename") return rename(path, request->data);
+  if ASKS("rename") return (numbers[0] ? rename_no_replace : rename)(path, request->data);
   if ASKS("attributes") return set_attributes(path, numbers[0], numbers[1]);
   if ASKS("remove") return numbers[0] ? nftw(path, remove_entry, 64, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) : remove(path);
   int fd = ASKS("read") ? open(path, O_RDONLY | O_NONBLOCK) : open_to_write(path);

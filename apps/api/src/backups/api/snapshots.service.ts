@@ -52,7 +52,7 @@ export class SnapshotsService {
     const path = await this.#pathOf(actor, drvm, name);
     if (await this.guests.hasGuests(actor, drvm))
       return this.guests.changeSnapshot(actor, drvm, { name, action: 'restore' });
-    await this.files.rename(actor, drvm, path, '/');
+    await this.files.rename(actor, drvm, { from: path, to: '/', replace: true });
     return { name };
   }
 

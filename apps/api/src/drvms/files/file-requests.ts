@@ -7,7 +7,12 @@ export const Path = z
   .startsWith('/', 'a path inside the DRVM begins with /')
   .refine((path) => !path.includes('\0'), 'a path must not contain NUL');
 export const MakeDirectory = z.object({ path: Path, parents: z.boolean().default(false) });
-export const Rename = z.object({ from: Path, to: Path });
+export const Rename = z.object({
+  from: Path,
+  to: Path,
+  replace: z.boolean().default(false).describe('Replace what exists at `to`, which is otherwise refused'),
+});
+export type Rename = z.infer<typeof Rename>;
 
 /** Its JSON fits into the body of a request. */
 export const MAX_EDITED_BYTES = 256 * 1024;

@@ -44,6 +44,7 @@ const WriteQuery = z.object({
     .optional()
     .describe('Default: that of the file that it replaces, or 644'),
   modes: ModeRule.optional(),
+  replace: z.stringbool().default(true).describe('With false, a file that exists is refused'),
 });
 const RemoveQuery = z.object({ path: Path, recursive: z.stringbool().default(false) });
 const FileList = z.object({ items: z.array(FileStat), nextCursor: z.null() });
@@ -182,9 +183,9 @@ export class FilesController implements OnModuleInit {
   rename(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @ParsedBody(Rename) { from, to }: z.infer<typeof Rename>,
+    @ParsedBody(Rename) request: Rename,
   ): Promise<FileStat> {
-    return this.files.rename(actor, drvm, from, to);
+    return this.files.rename(actor, drvm, request);
   }
 
   @Delete()

@@ -74,9 +74,9 @@ export class FilesResolver {
     @IdArg('drvm') drvm: string,
     @Args('from') from: string,
     @Args('to') to: string,
+    @Args('replace', { type: () => Boolean, defaultValue: false }) replace: boolean,
   ): Promise<FileStatView> {
-    const names = Rename.parse({ from, to });
-    return this.fileService.rename(actor, drvm, names.from, names.to);
+    return this.fileService.rename(actor, drvm, Rename.parse({ from, to, replace }));
   }
 
   @Mutation(() => String, { description: 'Returns the path that was removed' })

@@ -17,6 +17,7 @@ import { PrimaryService } from '../processes/primary.service.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { PIECE_BYTES, readPieces } from './file-pieces.js';
+import type { Rename } from './file-requests.js';
 import { type Chunks, WRITES_AT_ONCE, writePieces } from './write-pieces.js';
 
 const REPLACEMENT_TIMEOUT_MS = 3_600_000;
@@ -31,6 +32,8 @@ export interface UploadRequest {
   /** Default: that of the file that it replaces, or 644. */
   mode?: number;
   modes?: ModeRule;
+  /** Default: true. */
+  replace?: boolean;
   /** What the client says that will come; null when it does not. */
   announcedBytes: number | null;
   /** Runs when the new content is complete. If it throws, the file stays as it is. */
@@ -96,7 +99,7 @@ export class FilesService {
   async write(
     actor: Actor,
     drvm: string,
-    { path, parents, mode, modes = 'exact', announcedBytes, beforeReplace }: UploadRequest,
+    { path, parents, mode, modes = 'exact', replace = true, announcedBytes, beforeReplace }: UploadRequest,
     source: Chunks,
     signal: AbortSignal,
   ): Promise<FileStat> {
@@ -113,10 +116,11 @@ export class FilesService {
       try {
         await this.#writePieces(found, { path: draft, parents, mode: draftMode, draftOf }, source, signal);
         await beforeReplace?.();
+        if (!replace) await this.#requireAbsent(found, path);
         await this.primary.call(
           found,
           'file.rename',
-          { from: draft, to: path, keep, draftOf },
+          { from: draft, to: path, keep, draftOf, noReplace: !replace },
           { signal, ...replacementOptions(found) },
         );
       } catch (error) {
@@ -167,12 +171,27 @@ export class FilesService {
     return (await this.primary.call(found, 'file.stat', { path })).result;
   }
 
-  async rename(actor: Actor, drvm: string, from: string, to: string): Promise<FileStat> {
+  async rename(actor: Actor, drvm: string, { from, to, replace }: Rename): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
-    await this.#audited(actor, found, 'file.rename', { from, to }, () =>
-      this.primary.call(found, 'file.rename', { from, to }),
-    );
+    await this.#audited(actor, found, 'file.rename', { from, to }, async () => {
+      const noReplace = !replace && from !== to;
+      if (noReplace) await this.#requireAbsent(found, to);
+      await this.primary.call(found, 'file.rename', { from, to, noReplace });
+    });
     return (await this.primary.call(found, 'file.stat', { path: to })).result;
+  }
+
+  /** `noReplace` closes the race after this check, but containers of release 0.5.0 ignore it. */
+  async #requireAbsent(found: DrvmRow, path: string): Promise<void> {
+    try {
+      await this.primary.call(found, 'file.stat', { path, ofLink: true });
+    } catch (error) {
+      if (['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) return;
+      throw error;
+    }
+    throw new DrvsError('AlreadyExists', msg`${path} exists`, {
+      hint: 'Choose another name, or ask to replace it.',
+    });
   }
 
   async remove(actor: Actor, drvm: string, path: string, recursive: boolean): Promise<void> {

@@ -117,20 +117,40 @@ export async function makeDirectory(home: HomeFolder, path: string, parents: boo
   if (!parents || !found.stats?.isDirectory()) await found.createDirectory();
 }
 
-export async function rename(home: HomeFolder, from: string, to: string): Promise<void> {
+export async function rename(home: HomeFolder, from: string, to: string, noReplace = false): Promise<void> {
   await using source = await Lookup.of(home, from, 'write');
   await using target = await Lookup.of(home, to, 'write');
   if (source.isHome || target.isHome) throw systemError('EBUSY');
   if (/\/\.?$/.test(to) && !source.existing.isDirectory()) throw systemError('ENOTDIR');
+  if (noReplace && target.stats !== null) throw systemError('EEXIST');
   if (source.existing.isFile() && target.stats !== null) {
     // A crash, or a full pool that is noticed late, must not leave neither version.
     await using inode = await source.directory.hold(source.name);
     await using file = await inode.open('read').catch(unless('EACCES'));
     await file?.datasync();
   }
-  if (home.isAsPerson)
-    await renameEntry(source.directory.pathOf(source.name), target.directory.pathOf(target.name));
-  else await source.directory.move(source.name, target.directory, target.name);
+  const move = (): Promise<void> =>
+    home.isAsPerson
+      ? renameEntry(source.directory.pathOf(source.name), target.directory.pathOf(target.name))
+      : source.directory.move(source.name, target.directory, target.name);
+  // A directory can only replace an empty directory.
+  await (noReplace && !source.existing.isDirectory() ? withNameClaimed(target, move) : move());
+}
+
+/** Stands in for RENAME_NOREPLACE, which Node and NFS lack: an empty file takes the name, and `move` replaces that. */
+async function withNameClaimed({ directory, name }: Lookup, move: () => Promise<void>): Promise<void> {
+  let claim: BigIntStats;
+  {
+    await using file = await directory.createAsCaller(name, 0);
+    claim = await file.stat({ bigint: true });
+  }
+  try {
+    await move();
+  } catch (error) {
+    // Over NFS, a rename that reports an error may have happened.
+    if ((await directory.stat(name))?.ino === claim.ino) await unlink(directory.pathOf(name));
+    throw error;
+  }
 }
 
 /** @returns false for a directory that is not empty */

@@ -80,8 +80,8 @@ export function homeFileMethods(home: HomeFolder, access: PoolAccess, ids?: Host
     'file.list': ({ path }) => on(path, 'listed', () => list(home, path)),
     'file.makeDirectory': ({ path, parents }) =>
       on(path, 'created', () => makeDirectory(home, path, parents)).then(done),
-    'file.rename': ({ from, to }) =>
-      on(`${from} → ${to}`, 'renamed', () => rename(home, from, to)).then(done),
+    'file.rename': ({ from, to, noReplace }) =>
+      on(`${from} → ${to}`, 'renamed', () => rename(home, from, to, noReplace)).then(done),
     'file.remove': ({ path, recursive }) => remove(path, recursive).then(done),
     [APPEND]: ({ path }, { body }) => on(path, 'written', () => append(home, path, body)).then(done),
   };

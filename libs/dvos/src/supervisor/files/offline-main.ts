@@ -57,7 +57,7 @@ serve('file.readTree', 'read', async (home, { path, after, changedAfterMs }) => 
   return withBody(page, contents);
 });
 serve('file.write', 'written', writeFile);
-serve('file.rename', 'renamed', (home, { from, to }) => rename(home, from, to));
+serve('file.rename', 'renamed', (home, { from, to, noReplace }) => rename(home, from, to, noReplace));
 serve('file.remove', 'removed', async (home, { path }) => {
   await using found = await Lookup.of(home, path, 'write');
   if (!(await removeEntry(found))) throw systemError('ENOTEMPTY');

@@ -116,6 +116,18 @@ describe('the file API', () => {
     expect(lab.sh('ls')).toBe('f\n');
   });
 
+  test('with `noReplace`, renames only to a free name, and leaves nothing there after a failure', async () => {
+    lab.sh('echo a > a; echo b > b; mkdir d; ln -s nowhere link');
+    const rename = (from: string, to: string) =>
+      lab.call('file.rename', { from: `/home/${from}`, to: `/home/${to}`, noReplace: true });
+    for (const taken of ['b', 'd', 'link'])
+      await expect(rename('a', taken)).rejects.toMatchObject({ code: 'AlreadyExists' });
+    await expect(rename('missing', 'c')).rejects.toMatchObject({ code: 'NotFound' });
+    await rename('a', 'c');
+    await rename('d', 'e');
+    expect(lab.sh('ls; cat b c')).toBe('b\nc\ne\nlink\nb\na\n');
+  });
+
   test('writes, reads, lists, renames and removes, as the user of the tasks and without setuid', async () => {
     await lab.call('file.write', { path: '/home/a/b/f', parents: true, mode: 0o6444 }, 'hello');
     await lab.call('file.write', { path: '/home/a/b/f', offset: 5 }, ' world');

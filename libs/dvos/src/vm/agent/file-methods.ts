@@ -59,7 +59,10 @@ export function guestFileMethods(files: GuestFiles): FileMethods {
     'file.list': ({ path }) => explained(path, 'listed', () => list(files, path)),
     'file.makeDirectory': ({ path, parents }) =>
       change(path, 'created', () => (parents ? files.ensureDirectory(path) : files.call('mkdir', path))),
-    'file.rename': ({ from, to }) => change(`${from} → ${to}`, 'renamed', () => files.rename(from, to)),
+    'file.rename': ({ from, to, noReplace }) =>
+      change(`${from} → ${to}`, 'renamed', () =>
+        noReplace ? files.call('rename', from, [1], to) : files.rename(from, to),
+      ),
     'file.remove': ({ path, recursive }) =>
       change(path, 'removed', async () => {
         if (['/', '/home'].includes(posix.resolve('/', path))) throw systemError('EBUSY');

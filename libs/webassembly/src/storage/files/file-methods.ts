@@ -1,4 +1,4 @@
-import { withBody } from '@drvs/contracts';
+import { DrvsError, msg, withBody } from '@drvs/contracts';
 import type { FileMethods } from '@drvs/dvos/driver';
 import type { FileControl } from '../vfs/file-control.js';
 import { readTree, writeTree } from './file-tree.js';
@@ -23,7 +23,8 @@ export const fileMethods = (vfs: FileControl): FileMethods => ({
     vfs.makeDirectory(path, parents);
     return {};
   },
-  'file.rename'({ from, to, keep }) {
+  'file.rename'({ from, to, keep, noReplace }) {
+    if (noReplace && vfs.entry(to)) throw new DrvsError('AlreadyExists', msg`${to} exists`);
     if (keep === undefined) vfs.rename(from, to);
     else vfs.replace(from, to, keep === 'owner-and-mode');
     return {};
