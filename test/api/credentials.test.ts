@@ -4,6 +4,7 @@ import type { AuditView } from '../../apps/api/src/platform/audit/audit.service.
 import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
+import { newSshKey } from '../support/ssh-key.js';
 
 const PASSWORD = 'the first password';
 const password = 'the second password';
@@ -111,6 +112,21 @@ describe('a new password', () => {
     expect(await works(child)).toBe(true);
     (await api.admin.patch('/users/reset', { password })).expect(200);
     expect([await works(token), await works(child)]).toEqual([false, false]);
+  });
+
+  test.each([
+    ['routine', { currentPassword: PASSWORD }, 1],
+    ['worried', { currentPassword: PASSWORD, removeSshKeys: true }, 0],
+    ['helped', null, 0],
+  ])('keeps SSH keys only after an own, routine change: %s', async (name, own, left) => {
+    const { session } = await user(name);
+    (await anonymous.post('/ssh/keys', { key: newSshKey() }, session)).expect(201);
+    const path = `/users/${name}`;
+    (
+      await (own ? anonymous.patch(path, { password, ...own }, session) : api.admin.patch(path, { password }))
+    ).expect(200);
+    const cookie = (await login(name, password)).headers.get('set-cookie')!.split(';')[0]!;
+    expect((await anonymous.get<Page<object>>('/ssh/keys', { cookie })).expect(200).items).toHaveLength(left);
   });
 
   test('spares the bootstrap token, but not its children', async () => {

@@ -1,4 +1,4 @@
-import { generateKeyPairSync, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { DirectoryWatch } from '../../apps/api/src/identity/single-sign-on/directory-watch.js';
 import { SshLogins } from '../../apps/api/src/interactive/ssh/ssh-logins.js';
@@ -6,6 +6,7 @@ import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { startDirectory } from '../support/directory-server.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { describeWith } from '../support/requirements.js';
+import { newSshKey } from '../support/ssh-key.js';
 
 const NAMES = ['ana', 'beto', 'carla', 'dora', 'eva'];
 const WORKING = { state: 'active', session: 200, token: 200, key: true };
@@ -27,12 +28,6 @@ const failedChecks = async () =>
 async function configure(more = {}) {
   const value = { ...directory.setting, newcomersTo: 'physics', ...more };
   (await api.admin.send('PUT', '/settings/signIn.directory', { value })).expect(200);
-}
-
-function newSshKey(): string {
-  const { x } = generateKeyPairSync('ed25519').publicKey.export({ format: 'jwk' });
-  const blob = Buffer.concat([Buffer.from('\0\0\0\x0bssh-ed25519\0\0\0\x20'), Buffer.from(x, 'base64url')]);
-  return `ssh-ed25519 ${blob.toString('base64')}`;
 }
 
 /** Gives a person a session, a token and an SSH key. @returns a function that tries them */

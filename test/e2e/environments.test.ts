@@ -58,7 +58,7 @@ const get = async (path, token?) => (await stack.rest('GET', path, undefined, to
 const run = (script, drvm = 'lab') => stack.drvs('run', drvm, 'sh', '-c', script);
 const printedBy = async (script, drvm?) => (await run(script, drvm)).stdout;
 const build = (...packages) =>
-  operate(stack, 'POST', 'environments', { name: 'stats', tenant: 'fisica', packages });
+  operate(stack, 'POST', 'environments', { name: 'stats', tenant: 'fisica', replace: true, packages });
 const folder = () => `${stack.data}/pool/applications/environments`;
 const soon = (what, condition) => eventually(what, condition, 120_000);
 
@@ -117,6 +117,8 @@ describeAsRoot('A software environment', () => {
       const isOutdated = async () => (await get('drvms/lab/applications')).items[0].isOutdated;
       await drvs('app open lab jupyterlab');
       expect(await isOutdated()).toBe(false);
+      const taken = await stack.drvs(...words('environment build stats tool=2 --tenant fisica'));
+      expect(taken.stderr).toContain('there is an environment named stats');
       expect(await build('tool=2')).toMatchObject({ state: 'succeeded' });
       expect(await isOutdated()).toBe(true);
       await drvs('app stop lab jupyterlab');
@@ -190,6 +192,7 @@ describeAsRoot('A software environment', () => {
         const { body } = await stack.rest('POST', 'environments', {
           name: 'stats',
           tenant: 'fisica',
+          replace: true,
           packages: ['tool'],
         });
         await soon('it downloads', async () => channel.hanging > 0);
@@ -200,7 +203,7 @@ describeAsRoot('A software environment', () => {
         const before = readdirSync(folder());
         const id = await startHangingBuild();
         expect(
-          (await stack.drvs(...words('environment build stats large --tenant fisica'))).stderr,
+          (await stack.drvs(...words('environment build stats large --replace --tenant fisica'))).stderr,
         ).toContain('is being built');
         await stack.rest('POST', `operations/${id}/cancel`);
         await soon('it has ended', async () => (await get(`operations/${id}`)).state === 'cancelled');
@@ -302,7 +305,12 @@ describeAsRoot('A software environment', () => {
       await drvs(
         'drvm create hpc --tenant fisica --accounts site --environment stats --cpu 0.1 --memory 256Mi --nodes 1',
       );
-      const { body } = await stack.rest('POST', 'environments', { name: 'stats', packages: ['tool'] }, token);
+      const { body } = await stack.rest(
+        'POST',
+        'environments',
+        { name: 'stats', replace: true, packages: ['tool'] },
+        token,
+      );
       await drvs('drvm delete hpc --yes');
       expect(body.detail).toContain('only a supra-administrator');
     });
@@ -315,7 +323,7 @@ describeAsRoot('A software environment', () => {
       await channel.publish({ name: 'extra', version: '3' });
       const listed = `[tool=1, python=0.3, aligner, hdf=*=mpi_openmpi_*, {pip: [coursetools==1.2, ${origin}/extra-3.tar.gz]}]`;
       writeFileSync(file, `channels: [other, lab]\ndependencies: ${listed}\n`);
-      const { packages } = await drvs(`environment build stats --tenant fisica --file ${file}`);
+      const { packages } = await drvs(`environment build stats --replace --tenant fisica --file ${file}`);
       expect(packages).toEqual(
         expect.arrayContaining(['lab::aligner=1=0', 'hdf=1=mpi_openmpi_0', 'helper=1=pypi_0']),
       );

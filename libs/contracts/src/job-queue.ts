@@ -115,7 +115,7 @@ export const SubmitJob = z.object({
     .max(100)
     .optional()
     .describe(
-      'One of your earlier jobs, whose script, arguments, options, directory and environment are the defaults',
+      'One of your earlier jobs, whose script, arguments, options, directory and environment are the defaults. An element of an array, such as 12_3, is submitted alone',
     ),
   requestKey: z.string().max(200).optional().describe('The same key twice submits one job'),
 });

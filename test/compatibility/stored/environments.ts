@@ -36,8 +36,13 @@ export function serveChannel(): Record<string, string> {
 
 /** Creates the DRVM `software`. */
 export function environmentTests(site: ReleaseStack) {
-  const build = (version: number) =>
-    succeed(site.stack, 'environments', { name: 'stats', tenant: 'physics', packages: [`tool=${version}`] });
+  const build = (version: number, options = {}) =>
+    succeed(site.stack, 'environments', {
+      name: 'stats',
+      tenant: 'physics',
+      packages: [`tool=${version}`],
+      ...options,
+    });
   const show = () => site.rest('GET', 'environments/stats');
   let stored: object;
   let pid: number;
@@ -59,7 +64,7 @@ export function environmentTests(site: ReleaseStack) {
   });
 
   test('its environment gets a further version', async () => {
-    await build(3);
+    await build(3, { replace: true });
     expect(await site.shell('software', 'tool')).toBe('tool 3 mode3\n');
   });
 }

@@ -34,16 +34,20 @@ export function registerEnvironment(program: Command, shell: Shell): void {
     .description('manage the software that linux DRVMs share');
 
   withSoftware(
-    environments.command('build').description('build an environment, or its next version').argument('<name>'),
+    environments
+      .command('build')
+      .description('build an environment, or with --replace its next version')
+      .argument('<name>'),
   )
     .option('--tenant <tenant>', 'the department (default: your own)')
+    .option('--replace', 'replace all packages of an environment that has this name')
     .action(
       async (
         name: string,
         packages: string[],
-        { file, tenant, wait }: SoftwareOptions & { tenant?: string },
+        { file, tenant, replace, wait }: SoftwareOptions & { tenant?: string; replace?: boolean },
       ) => {
-        const body = { name, tenant, ...(await softwareOf(shell, packages, file)) };
+        const body = { name, tenant, replace, ...(await softwareOf(shell, packages, file)) };
         await showBuilt(shell, await shell.api.post('/environments', { body }), wait);
       },
     );

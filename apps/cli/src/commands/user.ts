@@ -34,6 +34,7 @@ interface CreateOptions extends ProfileOptions {
 interface PasswordOptions extends ProofOptions {
   passwordStdin?: boolean;
   keepTokens?: boolean;
+  removeSshKeys?: boolean;
 }
 
 export function registerUser(program: Command, shell: Shell): void {
@@ -202,11 +203,13 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('--current-password-file <file>', 'your current password, to change your own without a terminal')
     .option('--secret-file <file>', "the API's secret file, in place of a forgotten current password")
     .option('--keep-tokens', "do not revoke the user's API tokens")
+    .option('--remove-ssh-keys', 'remove the SSH keys too when you change your own password')
     .action(async (name: string, options: PasswordOptions) => {
       const password = options.passwordStdin
         ? await passwordFromStdin()
         : randomBytes(15).toString('base64url');
-      const view = await change(name, { password, keepTokens: options.keepTokens }, options);
+      const { keepTokens, removeSshKeys } = options;
+      const view = await change(name, { password, keepTokens, removeSshKeys }, options);
       if (options.passwordStdin) shell.result(view, () => `the password of ${name} is changed\n`);
       else {
         if (!shell.isJson) shell.note(`the new password of ${name}; it is not shown again:`);

@@ -42,6 +42,10 @@ export const BuildEnvironment = z
   .strictObject({
     name: Name.refine((name) => !isId(name), 'a name may not have the form of an id'),
     tenant,
+    replace: z
+      .boolean()
+      .optional()
+      .describe('Replace the packages of an environment that has this name, which is otherwise refused'),
     ...SOFTWARE,
   })
   .refine(hasOneSource, { message: 'give either packages or a file', path: ['packages'] })

@@ -34,11 +34,11 @@ export class EnvironmentsController {
 
   @Post('environments')
   @Endpoint({
-    summary: 'Build a software environment from conda-forge, or its next version',
+    summary: 'Build a software environment from conda-forge, or with `replace` its next version',
     description:
       "The build's output is in the operation's log. Running and suspended tasks keep their version.",
     ...STARTS_OPERATION,
-    problems: BUILD_PROBLEMS,
+    problems: [...BUILD_PROBLEMS, 'AlreadyExists'],
   })
   build(
     @CurrentActor() actor: Actor,

@@ -58,7 +58,7 @@ export class EnvironmentsResolver {
   }
 
   @Mutation(() => Operation, {
-    description: 'Builds an environment, or the next version of one that has this name',
+    description: 'Builds an environment, or with `replace` the next version of one that has this name',
   })
   async buildEnvironment(
     @Changer() actor: Actor,

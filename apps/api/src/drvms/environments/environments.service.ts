@@ -62,7 +62,10 @@ const MAX_NAMED = 10;
 const SINCE_RELEASE = '0.4.0';
 const PIP_SINCE_RELEASE = '0.5.0';
 
-type NewBuild = Pick<EnvironmentBuild, 'name' | 'tenant' | 'courseId' | 'exact'> & { list: PackageList };
+type NewBuild = Pick<EnvironmentBuild, 'name' | 'tenant' | 'courseId' | 'exact'> & {
+  list: PackageList;
+  isNew?: boolean;
+};
 
 /** The software environments of departments. */
 @Injectable()
@@ -110,8 +113,11 @@ export class EnvironmentsService {
     return { packages: packages.map(({ spec }) => spec), ...noticeFields(notices) };
   }
 
-  /** For a name that exists, this builds its next version. */
-  async build(actor: Actor, { name, tenant: asked, ...software }: BuildEnvironment): Promise<OperationView> {
+  /** With `replace`, this builds the next version of a name that exists. */
+  async build(
+    actor: Actor,
+    { name, tenant: asked, replace, ...software }: BuildEnvironment,
+  ): Promise<OperationView> {
     requirePermission(actor, 'image:write');
     const reference = asked ?? actor.tenantId;
     if (reference === null) {
@@ -122,7 +128,13 @@ export class EnvironmentsService {
     }
     const tenant = await readTenant(this.database, actor, reference);
     await requireAllowedDvos(this.database.unrestricted, actor, tenant, 'linux');
-    return this.startBuild(actor, { name, tenant, courseId: null, list: await this.read(software) });
+    return this.startBuild(actor, {
+      name,
+      tenant,
+      courseId: null,
+      list: await this.read(software),
+      isNew: !replace,
+    });
   }
 
   /** Installs the current version again, with the same packages and path, in every pool that lacks it. */
@@ -165,7 +177,11 @@ export class EnvironmentsService {
    * The caller has checked the actor's rights.
    * @param repaired the id of a recorded version
    */
-  async startBuild(actor: Actor, { list, ...build }: NewBuild, repaired?: string): Promise<OperationView> {
+  async startBuild(
+    actor: Actor,
+    { list, isNew, ...build }: NewBuild,
+    repaired?: string,
+  ): Promise<OperationView> {
     const { name, tenant } = build;
     const packages = list.packages.map(({ spec }) => spec);
     const [kind, subject, tenantId] = ['environment.build', `environment/${name}`, tenant.id] as const;
@@ -202,6 +218,12 @@ export class EnvironmentsService {
       await lockTenant(tx, tenantId);
       await requireTurn(tx, tenantId, name, MAX_IN_PROGRESS);
       const versions = await tx.environmentVersion.count({ where: { environment: { tenantId, name } } });
+      if (versions > 0 && isNew) {
+        throw new DrvsError('AlreadyExists', msg`there is an environment named ${name}`, {
+          field: 'name',
+          hint: 'Choose another name, or ask to replace its packages.',
+        });
+      }
       if (versions >= MAX_VERSIONS && !params.isRepair) {
         throw new DrvsError('StateConflict', msg`an environment has at most ${MAX_VERSIONS} versions`, {
           hint: 'Ask an administrator for a new environment.',

@@ -80,7 +80,11 @@ export class JobQueueService {
       const reply =
         like === undefined
           ? this.primary.call(found, 'job.submit', params)
-          : this.primary.call(found, 'job.submitLike', { ...params, like });
+          : this.primary.call(found, 'job.submitLike', {
+              ...params,
+              like,
+              options: [...elementOptions(like), ...params.options],
+            });
       return (await reply).result;
     };
     return this.audit.around(
@@ -122,4 +126,10 @@ export class JobQueueService {
     requireQueue(found);
     return found;
   }
+}
+
+/** Limits a new submission to the elements that `12_3` or `12_[3-5]` names. The output of the others stays. */
+function elementOptions(job: string): string[] {
+  const indexes = /^\d+_\[?(\d[^\]]*)\]?$/.exec(job)?.[1];
+  return indexes === undefined ? [] : [`--array=${indexes}`];
 }

@@ -6,8 +6,9 @@ import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { mergeEdits } from '../../platform/graphql/merge-edits.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import { peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
+import { lockPeopleSettings, peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
 import { SpecPush } from '../state/spec-push.js';
 
 /** The rules of a DRVM's job queue. They are part of its spec, so they hold while the API is down. */
@@ -27,19 +28,30 @@ export class JobPolicyService {
     return peopleSettingsOf(request).queue ?? {};
   }
 
-  async replace(actor: Actor, reference: string, given: QueuePolicy): Promise<QueuePolicy> {
+  /** @param base the policy that `given` is an edit of */
+  async replace(
+    actor: Actor,
+    reference: string,
+    given: QueuePolicy,
+    base?: QueuePolicy,
+  ): Promise<QueuePolicy> {
     requirePermission(actor, 'process:write');
     const { id, name, dvos, tenantId, slices } = await this.primary.find(actor, reference, 'manage');
     requireFeature(dvos, 'slurmJobs');
-    const { licenses = [], gpusOnlyInJobs, ...limits } = given;
-    const policy = {
-      ...limits,
-      ...(gpusOnlyInJobs && { gpusOnlyInJobs }),
-      ...(licenses.length > 0 && { licenses }),
-    };
-    requireConsistent(policy);
-    await this.database.system(async (tx) => {
+    const stored = await this.database.system(async (tx) => {
       await requireNotQuarantined(tx, id);
+      const current = (await lockPeopleSettings(tx, id)).queue ?? {};
+      const {
+        licenses = [],
+        gpusOnlyInJobs,
+        ...limits
+      } = base ? mergeEdits({ licenses: [], ...current }, base, given) : given;
+      const policy = {
+        ...limits,
+        ...(gpusOnlyInJobs && { gpusOnlyInJobs }),
+        ...(licenses.length > 0 && { licenses }),
+      };
+      requireConsistent(policy);
       await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without queue policies`);
       if (gpusOnlyInJobs)
         await requireLinuxRelease(
@@ -51,9 +63,10 @@ export class JobPolicyService {
         await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without preemptible jobs`);
       await setPeopleSetting(tx, id, 'jobPolicy', Object.keys(policy).length > 0 ? policy : undefined);
       await this.audit.append(tx, actor, 'job.policy', `drvm/${name}`, tenantId, policy);
+      return policy;
     });
     await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
-    return policy;
+    return stored;
   }
 }
 

@@ -5,6 +5,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
+import { BASE_ARGUMENT } from '../../platform/graphql/merge-edits.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { AccountsService } from './accounts.service.js';
 import { DiskPolicyService } from './disk-policy.service.js';
@@ -93,7 +94,9 @@ export class PeopleResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('policy', { type: () => JobPolicyInput }) policy: object,
+    @Args('base', { type: () => JobPolicyInput, ...BASE_ARGUMENT }) base?: object | null,
   ): Promise<QueuePolicy> {
-    return this.policy.replace(actor, drvm, QueuePolicy.parse(structuredClone(withoutNulls(policy))));
+    const parse = (input: object): QueuePolicy => QueuePolicy.parse(structuredClone(withoutNulls(input)));
+    return this.policy.replace(actor, drvm, parse(policy), base ? parse(base) : undefined);
   }
 }

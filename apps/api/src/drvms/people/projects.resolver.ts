@@ -4,6 +4,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
+import { BASE_ARGUMENT } from '../../platform/graphql/merge-edits.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { ProjectsService } from './projects.service.js';
 
@@ -25,8 +26,14 @@ export class ProjectsResolver {
     @IdArg('drvm') drvm: string,
     @Args('project') project: string,
     @Args('input', { type: () => ProjectInput }) input: object,
+    @Args('base', { type: () => ProjectInput, ...BASE_ARGUMENT }) base?: object | null,
+    @Args('isNew', { type: () => Boolean, defaultValue: false, description: 'Refuse a name that is in use' })
+    isNew?: boolean,
   ): Promise<ProjectView> {
-    return this.service.set(actor, drvm, project, ProjectTerms.parse(withoutNulls(input)));
+    return this.service.set(actor, drvm, project, ProjectTerms.parse(withoutNulls(input)), {
+      base: base ? ProjectTerms.parse(withoutNulls(base)) : undefined,
+      isNew,
+    });
   }
 
   @Mutation(() => Boolean, { description: 'Its jobs go on without a budget' })

@@ -18,8 +18,9 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { mergeEdits } from '../../platform/graphql/merge-edits.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import { peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
+import { lockPeopleSettings, peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
 
@@ -43,13 +44,22 @@ export class ProjectsService {
   }
 
   /** Creates the project or replaces its terms. Its hours so far stay, unless `resetUsage` is set. */
-  async set(actor: Actor, reference: string, project: string, terms: ProjectTerms): Promise<ProjectView> {
+  async set(
+    actor: Actor,
+    reference: string,
+    project: string,
+    given: ProjectTerms,
+    { base, isNew }: { base?: ProjectTerms; isNew?: boolean } = {},
+  ): Promise<ProjectView> {
     const drvm = await this.#toChange(actor, reference);
     const { name } = z.object({ name: ProjectName }).parse({ name: project });
-    const { cpuHours, gpuHours, resetUsage } = terms;
     const projects = await this.#change(drvm, async (tx, all) => {
       await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without projects`);
       const before = all.find((each) => each.name === name);
+      if (before && isNew)
+        throw new DrvsError('AlreadyExists', msg`there is a project named ${name}`, { field: 'name' });
+      const terms = before && base ? mergeEdits(termsOf(before), base, given) : given;
+      const { cpuHours, gpuHours, resetUsage } = terms;
       const changed = {
         name,
         since: before && !resetUsage ? before.since : Date.now(),
@@ -92,9 +102,7 @@ export class ProjectsService {
   ): Promise<Project[]> {
     const changed = await this.database.system(async (tx) => {
       await requireNotQuarantined(tx, id);
-      await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR NO KEY UPDATE`;
-      const { request } = await tx.drvm.findUniqueOrThrow({ where: { id }, select: { request: true } });
-      const projects = await change(tx, peopleSettingsOf(request).projects ?? []);
+      const projects = await change(tx, (await lockPeopleSettings(tx, id)).projects ?? []);
       await setPeopleSetting(tx, id, 'projects', projects.length > 0 ? projects : undefined);
       return projects;
     });
@@ -129,6 +137,13 @@ export class ProjectsService {
     }
   }
 }
+
+const termsOf = ({ members, cpuHours, gpuHours }: Project): ProjectTerms => ({
+  members: members.map(({ name }) => name),
+  cpuHours: cpuHours ?? null,
+  gpuHours: gpuHours ?? null,
+  resetUsage: false,
+});
 
 /** A member whose user was deleted is dropped, so that the list can still be edited. @throws DrvsError NotFound */
 async function membersOf(

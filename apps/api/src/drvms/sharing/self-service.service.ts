@@ -16,6 +16,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { accessTo, personOf } from '../../platform/grants/drvm-access.js';
+import { mergeEdits } from '../../platform/graphql/merge-edits.js';
 
 const MAX_HOME_DRVMS = 200;
 const MAX_AMOUNT = 1_000_000_000;
@@ -45,11 +46,17 @@ export class SelfServiceService {
   }
 
   /** A quota below what someone owns, or none, takes no DRVM away. */
-  async set(actor: Actor, reference: string, quota: PersonalQuotaView | null): Promise<SelfServiceView> {
+  async set(
+    actor: Actor,
+    reference: string,
+    given: PersonalQuotaView | null,
+    base?: PersonalQuotaView,
+  ): Promise<SelfServiceView> {
     requirePermission(actor, 'drvm:write');
     const { id, name } = await this.database.as(actor, (tx) => findTenant(tx, reference));
     return this.database.system(async (tx) => {
       await lockTenant(tx, id);
+      const quota = base ? mergeEdits(await personalQuotaOf(tx, id), base, given) : given;
       await setPersonalQuota(tx, id, quota);
       await this.audit.append(tx, actor, 'tenant.self-service', `tenant/${name}`, id, { quota });
       return { tenant: name, personalQuota: await personalQuotaOf(tx, id) };

@@ -4,6 +4,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
+import { BASE_ARGUMENT } from '../../platform/graphql/merge-edits.js';
 import { PersonalQuota, SelfServiceService } from './self-service.service.js';
 import { NewShare, OwnerChange, SharingService } from './sharing.service.js';
 
@@ -69,7 +70,13 @@ export class SharingResolver {
     @Changer() actor: Actor,
     @IdArg('tenant') tenant: string,
     @Args('quota', { type: () => PersonalQuotaInput, nullable: true }) quota?: object | null,
+    @Args('base', { type: () => PersonalQuotaInput, ...BASE_ARGUMENT }) base?: object | null,
   ): Promise<SelfServiceView> {
-    return this.members.set(actor, tenant, quota ? PersonalQuota.parse(quota) : null);
+    return this.members.set(
+      actor,
+      tenant,
+      quota ? PersonalQuota.parse(quota) : null,
+      base ? PersonalQuota.parse(base) : undefined,
+    );
   }
 }

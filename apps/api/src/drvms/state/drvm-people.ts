@@ -91,3 +91,13 @@ export function requireSiteAuthority(actor: Actor): void {
     },
   );
 }
+
+/** Reads the settings in order to change them. */
+export async function lockPeopleSettings(
+  tx: Transaction,
+  id: string,
+): Promise<ReturnType<typeof peopleSettingsOf>> {
+  await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR NO KEY UPDATE`;
+  const { request } = await tx.drvm.findUniqueOrThrow({ where: { id }, select: { request: true } });
+  return peopleSettingsOf(request);
+}

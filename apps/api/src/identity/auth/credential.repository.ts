@@ -61,10 +61,10 @@ export const credentialRepository = {
   },
 
   /** Ends the user's sessions, tokens, SSH keys and links. @returns how many API tokens were revoked */
-  async revokeAllOf(tx: Transaction, userId: string): Promise<number> {
+  async revokeAllOf(tx: Transaction, userId: string, { keepSshKeys = false } = {}): Promise<number> {
     await this.endSessions(tx, { userId });
     await this.revokeLinksOf(tx, userId);
-    await this.removeSshKeys(tx, { userId });
+    if (!keepSshKeys) await this.removeSshKeys(tx, { userId });
     return this.revokeTokensOf(tx, userId);
   },
 

@@ -92,5 +92,11 @@ export const UserChange = z.strictObject({
     .boolean()
     .optional()
     .describe("A new password or a changed oidcSubject revokes the user's tokens unless this is true."),
+  removeSshKeys: z
+    .boolean()
+    .optional()
+    .describe(
+      'Remove your SSH keys when you change your own password. A reset removes them unless keepTokens is true.',
+    ),
 });
 export type UserChange = z.infer<typeof UserChange>;

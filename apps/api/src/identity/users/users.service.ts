@@ -117,7 +117,7 @@ export class UsersService {
         ...identityColumns(row, change),
       });
       if (!isOwn && changesAccess(row, change)) await userRepository.unlinkFrom(tx, row.id);
-      const revokedTokens = await endCredentials(tx, row, after, change);
+      const revokedTokens = await endCredentials(tx, row, after, change, isOwn);
       await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, after.tenantId, {
         role: after.role,
         password: passwordHash === undefined ? 'kept' : 'changed',
@@ -250,16 +250,22 @@ async function endCredentials(
   before: UserRow,
   after: UserRow,
   change: UserChange,
+  isOwn: boolean,
 ): Promise<number> {
   const userId = before.id;
   // Extending an expired account does not revive its credentials.
   const endsAll = changesRole(change) || !isActive(before) || !isActive(after);
   const mayChangeHands = change.password !== undefined || endsLink(before, change);
   if (endsAll || (mayChangeHands && !change.keepTokens)) {
-    const revoked = await credentialRepository.revokeAllOf(tx, userId);
+    // Who knows the current password has not lost the account, unless they say so.
+    const isRoutine = isOwn && change.recoveryCode === undefined && !endsAll && !endsLink(before, change);
+    const revoked = await credentialRepository.revokeAllOf(tx, userId, {
+      keepSshKeys: isRoutine && !change.removeSshKeys,
+    });
     if (changesRole(change)) await credentialRepository.deleteTokensOf(tx, userId);
     return revoked;
   }
+  if (mayChangeHands && change.removeSshKeys) await credentialRepository.removeSshKeys(tx, { userId });
   const isRemapped = before.siteAccount !== after.siteAccount;
   // A department's administrator or a teacher may hold a link from before the mapping.
   if (replacesCredential(before, change) || isRemapped) await credentialRepository.revokeLinksOf(tx, userId);

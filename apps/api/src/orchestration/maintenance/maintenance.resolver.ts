@@ -1,16 +1,30 @@
-import { Args, Int, Mutation, Resolver } from '@nestjs/graphql';
+import { Args, Int, Mutation, Parent, ResolveField, Resolver } from '@nestjs/graphql';
+import { z } from 'zod';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { Changer } from '../../platform/graphql/current-actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { DrainLimit } from './maintenance-work.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 
-@Resolver()
+const OperationDrain = objectType(
+  'OperationDrain',
+  z.object({ node: z.string(), saveJobs: z.boolean(), suspend: z.boolean() }),
+);
+
+@Resolver(() => Operation)
 export class MaintenanceResolver {
   constructor(private readonly maintenance: NodeMaintenance) {}
+
+  @ResolveField(() => [OperationDrain], {
+    description: 'The nodes that it drains, as arguments of previewDrain',
+  })
+  drains(@Reader() actor: Actor, @Parent() { id }: Operation): ReturnType<NodeMaintenance['drainsOf']> {
+    return this.maintenance.drainsOf(actor, id);
+  }
 
   @Mutation(() => Operation, {
     description:

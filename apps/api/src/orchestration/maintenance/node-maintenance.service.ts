@@ -10,6 +10,7 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { PlanWork } from '../plans/plan-work.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import type { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { type MaintenanceWork, maintenanceOf, measuresOf } from './maintenance-work.js';
@@ -57,6 +58,18 @@ export class NodeMaintenance {
     if (request.work.kind === 'power-cycle') await this.#requireDrivers(found);
     const named = found.map(({ id, name }) => ({ id, name }));
     return this.accept(actor, { ...request, nodes: named });
+  }
+
+  /** The nodes that an operation drains, with what it may do to their jobs and DRVMs. */
+  async drainsOf(actor: Actor, id: string): Promise<{ node: string; saveJobs: boolean; suspend: boolean }[]> {
+    const row = await this.database.as(actor, (tx) => tx.operation.findUnique({ where: { id } }));
+    const maintenance = maintenanceOf(row?.params);
+    if (maintenance) {
+      const { saveJobs = false, suspend = false } = measuresOf(maintenance);
+      return maintenance.nodes.map(({ name }) => ({ node: name, saveJobs, suspend }));
+    }
+    const plan = PlanWork.safeParse(row?.params).data;
+    return plan?.kind === 'drain' && plan.node ? [{ node: plan.node, saveJobs: false, suspend: false }] : [];
   }
 
   /** @throws DrvsError OperationUnderWay when one of the nodes is being maintained already */

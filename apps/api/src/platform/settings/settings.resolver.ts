@@ -3,6 +3,7 @@ import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../access/actor.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
 import { jsonText, objectType } from '../graphql/derived-types.js';
+import { BASE_ARGUMENT } from '../graphql/merge-edits.js';
 import { parseJson } from '../http/valid-input.js';
 import { SettingsService } from './settings.service.js';
 import { SiteService } from './site.service.js';
@@ -33,8 +34,12 @@ export class SettingsResolver {
     @Changer() actor: Actor,
     @Args('key') key: string,
     @Args('value') value: string,
+    @Args('base', { type: () => String, ...BASE_ARGUMENT }) base?: string | null,
   ): Promise<Setting> {
-    return settingObject(await this.settings.set(actor, key, parseJson(value, 'value')));
+    const edited = parseJson(value, 'value');
+    return settingObject(
+      await this.settings.set(actor, key, edited, base ? parseJson(base, 'base') : undefined),
+    );
   }
 
   @Mutation(() => Setting, { description: 'Resets a setting to its default' })

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { DrvsError, msg, type SettingView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
@@ -6,7 +7,8 @@ import type { Actor } from '../access/actor.js';
 import { requirePermission } from '../access/permissions.js';
 import { AuditService } from '../audit/audit.service.js';
 import { SecretBox } from '../config/secret-box.js';
-import { Database } from '../database/database.js';
+import { Database, type Transaction } from '../database/database.js';
+import { mergeEdits } from '../graphql/merge-edits.js';
 import { issueText } from '../http/issue-text.js';
 import { settingRepository } from './setting.repository.js';
 import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingValue } from './settings.js';
@@ -54,32 +56,33 @@ export class SettingsService {
     );
   }
 
-  async set(actor: Actor, name: string, input: unknown): Promise<SettingView> {
+  /** @param base the shown value that `input` is an edit of */
+  async set(actor: Actor, name: string, input: unknown, base?: unknown): Promise<SettingView> {
     requirePermission(actor, 'setting:write');
     const key = requireKey(name);
-    const shape: AnySetting = SETTINGS[key];
-    const parsed = shape.schema.safeParse(input);
-    if (!parsed.success) {
-      const [fault] = parsed.error.issues;
-      const where = fault && fault.path.length > 0 ? `${fault.path.join('.')}: ` : '';
-      throw new DrvsError(
-        'InvalidInput',
-        msg`invalid value for ${key}: ${where}${fault && issueText(fault)}`,
-        {
-          field: 'value',
-          hint: msg`This setting: ${shape.about}.`,
-        },
-      );
-    }
-    const value = this.#toStore(key, parsed.data);
-    await this.database.system(async (tx) => {
-      await settingRepository.put(tx, key, value);
+    const stored = await this.database.system(async (tx) => {
+      const value = validValue(key, base === undefined ? input : await this.#merged(tx, key, base, input));
+      await settingRepository.put(tx, key, this.#toStore(key, value));
       await this.audit.append(tx, actor, 'setting.set', `setting/${key}`, null, {
-        value: shown(shape, parsed.data) as Prisma.InputJsonValue,
+        value: shown(SETTINGS[key], value) as Prisma.InputJsonValue,
       });
+      return value;
     });
     this.#forget(key);
-    return this.#view(key, parsed.data);
+    return this.#view(key, stored);
+  }
+
+  async #merged(tx: Transaction, key: SettingKey, base: unknown, edited: unknown): Promise<unknown> {
+    const shape: AnySetting = SETTINGS[key];
+    await tx.$queryRaw`SELECT pg_advisory_xact_lock(hashtext(${`drvs.setting.${key}`}))::text`;
+    const row = await tx.setting.findUnique({ where: { key } });
+    const current = this.#view(key, row ? this.#parse(key, row.value) : undefined).value;
+    // A secret that was typed for one server must not be merged with the address of another.
+    if (shape.withoutSecrets && !isDeepStrictEqual(JSON.parse(JSON.stringify(current)), base))
+      throw new DrvsError('StateConflict', msg`somebody else has changed ${key} since you read it`, {
+        hint: 'Open it again, and repeat your change.',
+      });
+    return mergeEdits(current, base, edited);
   }
 
   async unset(actor: Actor, name: string): Promise<SettingView> {
@@ -134,6 +137,18 @@ export class SettingsService {
 
 const shown = (shape: AnySetting, value: unknown): unknown =>
   shape.withoutSecrets ? shape.withoutSecrets(value as never) : value;
+
+function validValue(key: SettingKey, input: unknown): unknown {
+  const shape: AnySetting = SETTINGS[key];
+  const parsed = shape.schema.safeParse(input);
+  if (parsed.success) return parsed.data;
+  const [fault] = parsed.error.issues;
+  const where = fault && fault.path.length > 0 ? `${fault.path.join('.')}: ` : '';
+  throw new DrvsError('InvalidInput', msg`invalid value for ${key}: ${where}${fault && issueText(fault)}`, {
+    field: 'value',
+    hint: msg`This setting: ${shape.about}.`,
+  });
+}
 
 function requireKey(name: string): SettingKey {
   const key = SETTING_KEYS.find((known) => known === name);
