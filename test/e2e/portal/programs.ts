@@ -139,6 +139,11 @@ export function programTests() {
 
     await page.getByRole('button', { name: 'Actions for mío.wasm' }).click();
     await page.getByRole('menuitem', { name: 'Rename' }).click();
+    await dialog.getByLabel('Name').fill('notas.txt');
+    await dialog.getByRole('button', { name: 'Rename' }).click();
+    await dialog.getByText('Replace notas.txt?').waitFor();
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    expect(await dialog.getByLabel('Name').inputValue()).toBe('notas.txt');
     await dialog.getByLabel('Name').fill('saludo.wasm');
     await dialog.getByRole('button', { name: 'Rename' }).click();
     await page.getByRole('link', { name: 'saludo.wasm' }).waitFor();
@@ -272,6 +277,7 @@ export function programTests() {
     await keepScreenshot(page, 'console-dark-en');
     await page.emulateMedia({ colorScheme: null });
     await page.getByRole('button', { name: 'Close console' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Close console' }).click();
     await page.locator('[role=status][data-state=ended]').waitFor();
   }, 90_000);
 }

@@ -11,6 +11,7 @@ export const pageOf = (nodes: object[]) => ({ nodes, pageInfo: { hasNextPage: fa
 export const aDepartment = (changes: object = {}) => ({
   id: 'quimica',
   name: 'quimica',
+  generation: 1,
   allowedDvos: [],
   quota: {},
   used: { cpu: 0, memoryMiB: 0, diskGiB: 0 },

@@ -4,6 +4,7 @@ graphql(`
   fragment DepartmentFields on Tenant {
     id
     name
+    generation
     allowedDvos
     quota {
       cpu
@@ -86,8 +87,8 @@ export const SetQuotaMutation = graphql(`
 `);
 
 export const AllowDvosMutation = graphql(`
-  mutation AllowDvos($tenant: ID!, $allowedDvos: [String!]!) {
-    setTenant(tenant: $tenant, allowedDvos: $allowedDvos) {
+  mutation AllowDvos($tenant: ID!, $allowedDvos: [String!]!, $generation: Int) {
+    setTenant(tenant: $tenant, allowedDvos: $allowedDvos, generation: $generation) {
       ...DepartmentFields
     }
   }

@@ -120,6 +120,7 @@ graphql(`
     cpuMs
     memoryBytes
     command
+    account
     pinned
     checkpoints {
       lastAt

@@ -49,8 +49,8 @@ export const SelfServiceQuery = graphql(`
 `);
 
 export const SetSelfServiceMutation = graphql(`
-  mutation SetSelfService($tenant: ID!, $quota: PersonalQuotaInput) {
-    setSelfService(tenant: $tenant, quota: $quota) {
+  mutation SetSelfService($tenant: ID!, $quota: PersonalQuotaInput, $base: PersonalQuotaInput) {
+    setSelfService(tenant: $tenant, quota: $quota, base: $base) {
       tenant
     }
   }

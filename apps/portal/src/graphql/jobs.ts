@@ -140,8 +140,8 @@ export const ProjectsQuery = graphql(`
 `);
 
 export const SetProjectMutation = graphql(`
-  mutation SetProject($drvm: ID!, $project: String!, $input: ProjectInput!) {
-    setProject(drvm: $drvm, project: $project, input: $input) {
+  mutation SetProject($drvm: ID!, $project: String!, $input: ProjectInput!, $base: ProjectInput, $isNew: Boolean!) {
+    setProject(drvm: $drvm, project: $project, input: $input, base: $base, isNew: $isNew) {
       name
     }
   }

@@ -100,3 +100,15 @@ export const OperationLogQuery = graphql(`
     }
   }
 `);
+
+export const OperationDrainsQuery = graphql(`
+  query OperationDrains($id: ID!) {
+    operation(id: $id) {
+      drains {
+        node
+        saveJobs
+        suspend
+      }
+    }
+  }
+`);

@@ -76,8 +76,8 @@ export const JobPolicyQuery = graphql(`
 `);
 
 export const SetJobPolicyMutation = graphql(`
-  mutation SetJobPolicy($drvm: ID!, $policy: JobPolicyInput!) {
-    setJobPolicy(drvm: $drvm, policy: $policy) {
+  mutation SetJobPolicy($drvm: ID!, $policy: JobPolicyInput!, $base: JobPolicyInput) {
+    setJobPolicy(drvm: $drvm, policy: $policy, base: $base) {
       maxMinutes
     }
   }

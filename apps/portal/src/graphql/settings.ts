@@ -12,8 +12,8 @@ export const SettingsQuery = graphql(`
 `);
 
 export const SetSettingMutation = graphql(`
-  mutation SetSetting($key: String!, $value: String!) {
-    setSetting(key: $key, value: $value) {
+  mutation SetSetting($key: String!, $value: String!, $base: String) {
+    setSetting(key: $key, value: $value, base: $base) {
       key
       value
       isDefault

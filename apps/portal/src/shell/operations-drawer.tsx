@@ -3,7 +3,10 @@ import { ActionIcon, Indicator } from '@mantine/core';
 import { IconListCheck } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
+import { useState } from 'react';
 import { GoingOperationsQuery } from '@/graphql/operations';
+import { RetryDialog } from '@/parts/lazy-retry-dialog';
+import type { RetriedOperation } from '@/parts/retry-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { usePopover } from '@/parts/use-popover';
 import classes from './operations-drawer.module.css';
@@ -22,6 +25,7 @@ export function OperationsDrawer() {
     { query: GoingOperationsQuery, variables: { first: LOOKED_AT } },
     REFRESH_MS,
   );
+  const [retried, setRetried] = useState<RetriedOperation>();
   const count = (data?.operations.nodes ?? []).filter(
     ({ state }) => state === 'running' || state === 'queued',
   ).length;
@@ -39,8 +43,17 @@ export function OperationsDrawer() {
         </ActionIcon>
       </Indicator>
       <div {...panelProps} role="dialog" aria-label={t('title')} className={classes.drawer}>
-        {isOpen && <OperationsPanel onLeave={hide} />}
+        {isOpen && (
+          <OperationsPanel
+            onLeave={hide}
+            onRetry={(operation) => {
+              hide();
+              setRetried(operation);
+            }}
+          />
+        )}
       </div>
+      {retried && <RetryDialog operation={retried} onClose={() => setRetried(undefined)} />}
     </>
   );
 }

@@ -6,6 +6,7 @@ import { Awaited } from '@/parts/awaited';
 import { ErrorText } from '@/parts/error-text';
 import Link from '@/parts/link';
 import { OperationActions } from '@/parts/operation-actions';
+import type { RetriedOperation } from '@/parts/retry-dialog';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -15,7 +16,13 @@ const SHOWN = 8;
 const REFRESH_MS = 2_000;
 
 /** The last operations, in short. @param onLeave when one goes to a screen from here */
-export function OperationsPanel({ onLeave }: { onLeave: () => void }) {
+export function OperationsPanel({
+  onLeave,
+  onRetry,
+}: {
+  onLeave: () => void;
+  onRetry: (operation: RetriedOperation) => void;
+}) {
   const t = useTranslations('operations');
   const tOperation = useTranslations('operation');
   const format = useFormatter();
@@ -57,7 +64,7 @@ export function OperationsPanel({ onLeave }: { onLeave: () => void }) {
                 <ErrorText error={operation.error} />
               </Text>
             )}
-            <OperationActions operation={operation} onDone={refresh} />
+            <OperationActions operation={operation} onDone={refresh} onRetry={() => onRetry(operation)} />
           </li>
         ))}
       </ul>

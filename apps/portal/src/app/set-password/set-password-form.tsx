@@ -78,7 +78,7 @@ function NewPassword({
   return (
     <EntryCard
       title={t(purpose === 'invitation' ? 'welcome' : 'title')}
-      what={`${course ? `${t('course', { name: course })} ` : ''}${t('what', { name: user })}`}
+      what={`${course ? `${t('course', { name: course })} ` : ''}${t('what', { name: user })}${purpose === 'invitation' ? '' : ` ${t('revokes')}`}`}
     >
       <Form onSubmit={submit}>
         <input type="text" autoComplete="username" value={user} readOnly hidden />

@@ -1,5 +1,5 @@
 'use client';
-import { Button, PasswordInput, Text } from '@mantine/core';
+import { Button, Checkbox, PasswordInput, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -17,9 +17,13 @@ export function PasswordForm() {
   const { name } = useViewer();
   const [present, setPresent] = useState('');
   const [next, setNext] = useState('');
+  const [removeSshKeys, setRemoveSshKeys] = useState(false);
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
-    const response = await change({ name, input: { password: next, currentPassword: present } });
+    const response = await change({
+      name,
+      input: { password: next, currentPassword: present, removeSshKeys },
+    });
     if (!response.error) leaveFor('/login');
   };
   const seen = { visibilityToggleButtonProps: { 'aria-label': tLogin('showPassword') } };
@@ -50,6 +54,12 @@ export function PasswordForm() {
         <Text size="sm" c="dimmed">
           {t('passwordWhat')}
         </Text>
+        <Checkbox
+          label={t('removeSshKeys')}
+          description={t('removeSshKeysHint')}
+          checked={removeSshKeys}
+          onChange={(event) => setRemoveSshKeys(event.currentTarget.checked)}
+        />
         <Refusal error={error} />
         <Button type="submit" loading={fetching} style={{ alignSelf: 'start' }}>
           {t('changePassword')}

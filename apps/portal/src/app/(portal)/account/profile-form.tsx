@@ -9,6 +9,7 @@ import { Form } from '@/parts/form';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
 import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
+import { editsOf } from '@/parts/use-edits';
 import { useViewer } from '@/session/session';
 
 export function ProfileForm({ saved, onDone }: { saved: ProfileQuery['user']; onDone: () => void }) {
@@ -16,20 +17,22 @@ export function ProfileForm({ saved, onDone }: { saved: ProfileQuery['user']; on
   const tLogin = useTranslations('login');
   const { name, role } = useViewer();
   const [profile, setProfile] = useState<Profile>({ displayName: saved.displayName, email: saved.email });
+  const [base, setBase] = useState(profile);
   const [linksByName, setLinksByName] = useState(saved.linksByName);
   const [password, setPassword] = useState('');
   const [isSaved, setSaved] = useState(false);
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
-  const changesEmail = (profile.email?.toLowerCase() ?? null) !== (saved.email ?? null);
+  const changesEmail = profile.email?.toLowerCase() !== base.email?.toLowerCase();
   const isLinkable = role === 'member' && !saved.oidcSubject;
   const link = isLinkable && linksByName !== saved.linksByName && { linksByName };
   const needsPassword = changesEmail || (link && linksByName);
   const submit = async () => {
     const response = await change({
       name,
-      input: { ...profile, ...link, currentPassword: needsPassword ? password : null },
+      input: { ...editsOf(base, profile), ...link, currentPassword: needsPassword ? password : null },
     });
     if (response.error) return;
+    setBase(profile);
     setPassword('');
     setSaved(true);
     onDone();

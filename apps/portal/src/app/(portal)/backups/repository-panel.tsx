@@ -49,6 +49,7 @@ export function RepositoryPanel() {
     );
     return setSetting({
       key: SCHEDULE,
+      base: stored,
       value: JSON.stringify(cron ? { ...schedule, cron, ...(timeZone && { timeZone }), ...retention } : null),
     });
   };

@@ -23,7 +23,7 @@ export function AllowedDvosDialog({
       what={t('what')}
       does={t('save')}
       isNarrow
-      act={() => allow({ tenant: department.id, allowedDvos })}
+      act={() => allow({ tenant: department.id, allowedDvos, generation: department.generation })}
       {...ends}
     >
       <Checkbox.Group value={allowedDvos} onChange={setAllowed}>

@@ -8,6 +8,7 @@ import { CreateDepartmentMutation, SetQuotaMutation } from '@/graphql/department
 import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
 import { NameInput } from '@/parts/name-input';
 import { notifyDone } from '@/parts/notify';
+import { editsOf } from '@/parts/use-edits';
 import { AmountFields, limitsOf, typedOf } from './amount-fields';
 
 /** A department and its quota; an empty field is no limit. @param department whose quota is changed; null: a new one */
@@ -23,7 +24,7 @@ export function DepartmentDialog({
   const act = async () => {
     const quota = limitsOf(typed);
     const { error } = department
-      ? await change({ tenant: department.name, quota })
+      ? await change({ tenant: department.name, quota: editsOf(department.quota, quota) })
       : await create({ name: name.trim(), quota });
     if (!error) notifyDone(t(department ? 'quotaChanged' : 'created', { name: name.trim() }));
     return { error };

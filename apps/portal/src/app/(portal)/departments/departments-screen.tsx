@@ -40,6 +40,7 @@ type Asked =
   | { about: 'remove-department' | 'dvos'; department: DepartmentFieldsFragment }
   | { about: 'user' };
 
+const REFRESH_MS = 5_000;
 const usersOf = ({ users }: People) => users;
 
 /** Departments with what they may have and what they hold, and the people of each. */
@@ -48,7 +49,7 @@ export function DepartmentsScreen() {
   const tCluster = useTranslations('cluster');
   const { amount } = useAmounts();
   const viewer = useViewer();
-  const quotas = usePolledQuery({ query: QuotasQuery });
+  const quotas = usePolledQuery({ query: QuotasQuery }, REFRESH_MS);
   const users = useAllPages(PeopleQuery, usersOf);
   const { data } = quotas;
   const error = quotas.error ?? users.error;

@@ -8,6 +8,7 @@ import { dayOf, endOfDay } from '@/parts/days';
 import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
 import type { FormValues } from '@/parts/form-values';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
+import { editsOf, useBase } from '@/parts/use-edits';
 import { useViewer } from '@/session/session';
 import type { Person } from './person-menu';
 
@@ -21,17 +22,21 @@ export function ProfileDialog({ person, ...ends }: DialogEnds & { person: Person
   const [linksByName, setLinksByName] = useState(person.linksByName);
   const isLinkable = person.role === 'member' && subject === '';
   const { role } = useViewer();
+  const base = useBase(person);
   const [, change] = useMutation(ChangeUserMutation);
   const act = ({ text }: FormValues) => {
     const lastDay = text('expiresAt');
     const expiresAt = lastDay === '' ? null : endOfDay(lastDay);
-    const input = lastDay === dayOf(person.expiresAt) ? profile : { ...profile, expiresAt };
-    const mapping = siteAccount !== (person.siteAccount ?? '') && { siteAccount: siteAccount || null };
-    const link = {
-      ...(subject !== (person.oidcSubject ?? '') && { oidcSubject: subject || null }),
-      ...(isLinkable && linksByName !== person.linksByName && { linksByName }),
-    };
-    return change({ name: person.name, input: { ...input, ...mapping, ...link } });
+    const edits = editsOf(base, {
+      ...profile,
+      siteAccount: siteAccount || null,
+      oidcSubject: subject || null,
+      ...(isLinkable && { linksByName }),
+    });
+    return change({
+      name: person.name,
+      input: lastDay === dayOf(base.expiresAt) ? edits : { ...edits, expiresAt },
+    });
   };
   return (
     <FormDialog

@@ -1,10 +1,10 @@
 'use client';
 import { useTranslations } from 'next-intl';
-import type { ReactNode } from 'react';
+import { type ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
 import { CancelQueuedMutation, QueueQuery } from '@/graphql/drvm';
 import { useErrorText } from '@/i18n/use-error-text';
-import { Refusal } from '@/parts/refusal';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Section } from '@/parts/section';
 import { Note, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
@@ -17,12 +17,12 @@ export function QueuePanel(): ReactNode {
   const t = useTranslations('drvms.queue');
   const translate = useErrorText();
   const { data, refresh } = usePolledQuery({ query: QueueQuery }, REFRESH_MS);
-  const [{ error }, cancel] = useMutation(CancelQueuedMutation);
+  const [withdrawn, setWithdrawn] = useState<{ id: string; name: string }>();
+  const [, cancel] = useMutation(CancelQueuedMutation);
   const waiting = data?.queue.filter(({ position }) => position) ?? [];
   if (waiting.length === 0) return null;
   return (
     <Section title={t('title')}>
-      <Refusal error={error} />
       <Table heads={['#', 'DRVM', t('reason'), '']}>
         <tbody>
           {waiting.map(({ id, position, name, tenant, requestedBy, reason }) => (
@@ -36,12 +36,22 @@ export function QueuePanel(): ReactNode {
               </th>
               <td>{translate(reason)}</td>
               <td>
-                <SmallButton onClick={() => cancel({ id }).then(refresh)}>{t('withdraw')}</SmallButton>
+                <SmallButton onClick={() => setWithdrawn({ id, name })}>{t('withdraw')}</SmallButton>
               </td>
             </tr>
           ))}
         </tbody>
       </Table>
+      {withdrawn && (
+        <ConfirmDialog
+          title={withdrawn.name}
+          what={t('withdrawWhat')}
+          does={t('withdraw')}
+          act={() => cancel({ id: withdrawn.id })}
+          onClose={() => setWithdrawn(undefined)}
+          onDone={refresh}
+        />
+      )}
     </Section>
   );
 }

@@ -7,6 +7,7 @@ import type { SelfServiceQuery } from '@/gen/graphql';
 import { SetSelfServiceMutation } from '@/graphql/groups';
 import { FormDialog } from '@/parts/form-dialog';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { useBase } from '@/parts/use-edits';
 import { AmountFields, limitsOf, typedOf } from '../departments/amount-fields';
 
 type Quota = SelfServiceQuery['selfService']['personalQuota'];
@@ -25,7 +26,9 @@ export function PersonalQuotaDialog({
   const [drvms, setDrvms] = useState<Quantity>(quota?.drvms ?? 1);
   const [amounts, setAmounts] = useState(typedOf(quota));
   const [, set] = useMutation(SetSelfServiceMutation);
-  const act = () => set({ tenant, quota: isOn ? { drvms: Number(drvms), ...limitsOf(amounts) } : null });
+  const base = useBase(quota && { drvms: quota.drvms, ...limitsOf(typedOf(quota)) });
+  const act = () =>
+    set({ tenant, base, quota: isOn ? { drvms: Number(drvms), ...limitsOf(amounts) } : null });
   return (
     <FormDialog title={t('title')} does={t('save')} isNarrow act={act} onClose={onClose}>
       <Checkbox label={t('allow')} checked={isOn} onChange={(event) => setOn(event.currentTarget.checked)} />

@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { SetSettingMutation, UnsetSettingMutation } from '@/graphql/settings';
+import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
@@ -15,6 +16,7 @@ export function SettingDialog({
   name,
   about,
   setting,
+  base,
   isDefault,
   onClose,
   onDone,
@@ -22,6 +24,8 @@ export function SettingDialog({
   name: string;
   about: string;
   setting: Setting;
+  /** The value in JSON, as it was read. */
+  base: string;
   isDefault: boolean;
   onClose: () => void;
   onDone: () => void;
@@ -29,15 +33,23 @@ export function SettingDialog({
   const t = useTranslations('settings');
   const [typed, setTyped] = useState(setting);
   const [keeping, set] = useMutation(SetSettingMutation);
-  const [unsetting, unset] = useMutation(UnsetSettingMutation);
+  const [isResetting, setResetting] = useState(false);
+  const [, unset] = useMutation(UnsetSettingMutation);
   const submit = async () => {
-    const response = await set({ key: name, value: JSON.stringify(typed.value) });
+    const response = await set({ key: name, value: JSON.stringify(typed.value), base });
     if (!response.error) onDone();
   };
-  const reset = async () => {
-    const response = await unset({ key: name });
-    if (!response.error) onDone();
-  };
+  if (isResetting)
+    return (
+      <ConfirmDialog
+        title={about}
+        what={t('resetWhat')}
+        does={t('reset')}
+        act={() => unset({ key: name })}
+        onClose={() => setResetting(false)}
+        onDone={onDone}
+      />
+    );
   return (
     <Dialog onClose={onClose} title={about}>
       <Form onSubmit={submit}>
@@ -45,12 +57,12 @@ export function SettingDialog({
           {name}
         </Text>
         <SettingFields setting={typed} onChange={setTyped} />
-        <Refusal error={keeping.error ?? unsetting.error} />
+        <Refusal error={keeping.error} />
         <Group justify="space-between">
           {isDefault ? (
             <span />
           ) : (
-            <Button variant="subtle" color="gray" onClick={reset} loading={unsetting.fetching}>
+            <Button variant="subtle" color="gray" onClick={() => setResetting(true)}>
               {t('reset')}
             </Button>
           )}

@@ -99,8 +99,12 @@ export function SettingsScreen() {
           name={changed.key}
           about={about(changed)}
           setting={settingOf(changed.key, changed.value)}
+          base={changed.value}
           isDefault={changed.isDefault}
-          onClose={() => setChanged(null)}
+          onClose={() => {
+            setChanged(null);
+            refresh();
+          }}
           onDone={() => {
             setChanged(null);
             refresh();

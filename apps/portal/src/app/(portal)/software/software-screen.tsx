@@ -135,6 +135,7 @@ function EnvironmentDialog({ action, environment, onClose }: Asked & { onClose: 
       input: {
         name: environment?.name ?? values.text('name'),
         tenant: environment?.tenant ?? (values.text('tenant') || null),
+        replace: !!environment,
         ...software,
       },
     });

@@ -13,6 +13,7 @@ import { GuestFields, type GuestValues } from '@/parts/guest-fields';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
+import { editsOf } from '@/parts/use-edits';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -79,8 +80,13 @@ export function TemplateDialog({
   const submit = async () => {
     const fields = changeOf(body, draft);
     const saved = template
-      ? (await change({ template: template.id, description, body: JSON.stringify(fields) })).data
-          ?.changeTemplate
+      ? (
+          await change({
+            template: template.id,
+            ...editsOf(template, { description }),
+            body: JSON.stringify(fields),
+          })
+        ).data?.changeTemplate
       : (
           await create({
             name: name.trim(),

@@ -6,6 +6,7 @@ import { ChangeAlertRuleMutation, CreateAlertRuleMutation } from '@/graphql/aler
 import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
 import type { FormValues } from '@/parts/form-values';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { editsOf } from '@/parts/use-edits';
 import { useViewer } from '@/session/session';
 import { useMetricWords } from '../use-metric-words';
 import type { Rule, Webhook } from './rules-panel';
@@ -68,7 +69,7 @@ export function RuleDialog({
       webhooks: typed.webhooks,
     };
     return rule
-      ? change({ rule: rule.id, input })
+      ? change({ rule: rule.id, input: editsOf(rule, input) })
       : create({ input: { name: text('name'), metric: text('metric'), comparison, ...input } });
   };
   // A webhook serves its own department; a cluster-wide one serves only the cluster's rules.

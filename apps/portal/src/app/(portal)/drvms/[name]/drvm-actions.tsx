@@ -17,7 +17,7 @@ import { useState } from 'react';
 import type { CombinedError } from 'urql';
 import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
-import { DeleteDrvmMutation, StartDrvmMutation, StopDrvmMutation, SuspendDrvmMutation } from '@/graphql/drvm';
+import { DeleteDrvmMutation, StartDrvmMutation, SuspendDrvmMutation } from '@/graphql/drvm';
 import { HomeQuery } from '@/graphql/home';
 import { Menu, MenuItem } from '@/parts/menu';
 import { notifyFailure } from '@/parts/notify';
@@ -37,6 +37,7 @@ const PartialResumeDialog = dynamic(
 const SettingsDialog = dynamic(() => import('./settings-dialog').then((loaded) => loaded.SettingsDialog), {
   ssr: false,
 });
+const StopDialog = dynamic(() => import('./stop-dialog').then((loaded) => loaded.StopDialog), { ssr: false });
 const SharingDialog = dynamic(() => import('./sharing-dialog').then((loaded) => loaded.SharingDialog), {
   ssr: false,
 });
@@ -62,12 +63,12 @@ export function DrvmActions({
       !!home?.personalQuota &&
       !home.drvms.some((each) => each.id === drvm.id && each.course));
   const [isDeleting, setDeleting] = useState(false);
+  const [isStopping, setStopping] = useState(false);
   const [isSharing, setSharing] = useState(false);
   const [isResizing, setResizing] = useState(false);
   const [isResumingPart, setResumingPart] = useState(false);
   const [isSettling, setSettling] = useState(false);
   const [, start] = useMutation(StartDrvmMutation);
-  const [, stop] = useMutation(StopDrvmMutation);
   const [, suspend] = useMutation(SuspendDrvmMutation);
   const [, remove] = useMutation(DeleteDrvmMutation);
 
@@ -81,7 +82,6 @@ export function DrvmActions({
   };
   const { id } = drvm;
   const startDrvm = () => begun(start({ id }), t('startFailed'));
-  const stopDrvm = () => begun(stop({ id }), t('stopFailed'));
   const suspendDrvm = () => begun(suspend({ id }), t('suspendFailed'));
   const deleteDrvm = () => {
     setDeleting(false);
@@ -114,7 +114,7 @@ export function DrvmActions({
           </MenuItem>
         )}
         {(drvm.state !== 'stopped' || drvm.suspended) && (
-          <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
+          <MenuItem icon={IconPlayerStop} onClick={() => setStopping(true)}>
             {t(drvm.suspended ? 'discard' : 'stop')}
           </MenuItem>
         )}
@@ -148,6 +148,7 @@ export function DrvmActions({
           onClose={() => setResumingPart(false)}
         />
       )}
+      {isStopping && <StopDialog drvm={drvm} onStarted={setOperation} onClose={() => setStopping(false)} />}
       {isSharing && <SharingDialog drvm={drvm} onClose={() => setSharing(false)} />}
       {isSettling && <SettingsDialog drvm={drvm.id} name={drvm.name} onClose={() => setSettling(false)} />}
       {isResizing && <ResizeDialog drvm={drvm} onClose={() => setResizing(false)} />}

@@ -2,13 +2,14 @@
 import { ActionIcon, Button, Group, Text, UnstyledButton } from '@mantine/core';
 import { IconArrowsExchange, IconX } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
-import { memo, type ReactNode } from 'react';
+import { memo, type ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
 import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
 import { KillProcessMutation } from '@/graphql/drvm';
 import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
-import { notifyOutcome } from '@/parts/notify';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { notifyDone } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { useWords } from '@/parts/use-words';
@@ -48,13 +49,7 @@ export function ProcessTable({
 }: TableProps) {
   const t = useTranslations('processes');
   const [, kill] = useMutation(KillProcessMutation);
-
-  const end = (process: Process) =>
-    notifyOutcome(
-      kill({ drvm, pid: process.pid, signal: 'SIGTERM' }),
-      t('killFailed', { pid: process.pid }),
-      t('killed', { pid: process.pid }),
-    );
+  const [ending, setEnding] = useState<Process>();
 
   return (
     <div className="scrolled">
@@ -85,11 +80,25 @@ export function ProcessTable({
               onMark={onMark}
               onMigrate={onMigrate}
               onDragged={onDragged}
-              onEnd={end}
+              onEnd={setEnding}
             />
           ))}
         </tbody>
       </Table>
+      {ending && (
+        <ConfirmDialog
+          title={t('killThis', { pid: ending.pid })}
+          what={ending.account ? t('killWhatOf', { account: ending.account }) : t('killWhat')}
+          does={t('kill')}
+          act={() => kill({ drvm, pid: ending.pid, signal: 'SIGTERM' })}
+          onClose={() => setEnding(undefined)}
+          onDone={() => notifyDone(t('killed', { pid: ending.pid }))}
+        >
+          <Text size="sm" ff="monospace" lineClamp={4} style={{ overflowWrap: 'anywhere' }}>
+            {ending.command}
+          </Text>
+        </ConfirmDialog>
+      )}
     </div>
   );
 }

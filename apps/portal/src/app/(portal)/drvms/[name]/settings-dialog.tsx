@@ -70,11 +70,13 @@ function RulesForm({
   const shown = { ...inWords(rules), ...typed };
   const [{ error, fetching }, set] = useMutation(SetDrvmRulesMutation);
   const [{ error: notMended, fetching: isMending }, mend] = useMutation(MendDrvmRulesMutation);
-  const submit = async (event: FormEvent) => {
+  const submit = async (event: FormEvent<HTMLFormElement>) => {
     event.preventDefault();
+    const form = event.currentTarget;
     const lists = Object.fromEntries(RULES.map((rule) => [rule, listOf(shown[rule])]));
     const { data } = await set({ drvm, generation: rules.generation, rules: lists });
     if (data) {
+      form.reset();
       setTyped({});
       notifyDone(t('rulesKept'));
     }

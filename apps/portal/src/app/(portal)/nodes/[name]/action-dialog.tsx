@@ -13,10 +13,10 @@ import {
 import { MaintainNodesMutation } from '@/graphql/plans';
 import { Dialog } from '@/parts/dialog';
 import { useDrainLimit } from '@/parts/drain-limit';
+import { DrainPreview } from '@/parts/drain-preview';
 import { DialogButtons } from '@/parts/form';
 import { Outages } from '@/parts/outages';
 import { Trouble } from '@/parts/trouble';
-import { DrainPreview } from './drain-preview';
 
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
 const RESTORE_MODES = ['return', 'stay', 'rebalance'] as const;

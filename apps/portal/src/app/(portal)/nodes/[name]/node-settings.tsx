@@ -23,6 +23,7 @@ import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
+import { editsOf } from '@/parts/use-edits';
 import { PowerDialog } from './power-dialog';
 
 export type NodeSetting =
@@ -131,8 +132,10 @@ function InventoryDialog({ node, settings, onClose }: Props): ReactNode {
       node,
       classes: classes.map((each) => ({
         class: each.class,
-        reserved: number(`${each.class}.reserved`),
-        ratio: number(`${each.class}.ratio`),
+        ...editsOf(each, {
+          reserved: number(`${each.class}.reserved`),
+          ratio: number(`${each.class}.ratio`),
+        }),
       })),
     });
   return (

@@ -8,6 +8,7 @@ import type * as Gql from '@/gen/graphql';
 import { SetNodePowerMutation } from '@/graphql/node-settings';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
+import { editsOf } from '@/parts/use-edits';
 import { splitWords } from '../../drvms/[name]/split-words';
 
 /** The settings that have a field. The others keep their values. */
@@ -50,8 +51,7 @@ export function PowerDialog({
     const changed = fields.filter((name) => text(`settings.${name}`) !== asText(current[name]));
     return save({
       node,
-      automatic: isChecked('automatic'),
-      ...(!isSame && { driver }),
+      ...editsOf(nodePower, { driver, automatic: isChecked('automatic') }),
       ...(changed.length > 0 && {
         settings: JSON.stringify(Object.fromEntries(changed.map((name) => [name, settingOf(name)]))),
       }),

@@ -16,6 +16,7 @@ import { Section } from '@/parts/section';
 import { Fact, Note, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
+import { editsOf } from '@/parts/use-edits';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { NetworkDialog, portsOf } from '../../../network/network-dialog';
@@ -68,11 +69,11 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
   const saveLimits = ({ number, words }: FormValues) =>
     setLimits({
       ...variables,
-      limits: {
+      limits: editsOf(limits ?? {}, {
         cpuWeight: number('cpuWeight'),
         diskMiBps: number('diskMiBps'),
         cpus: words('cpus').length > 0 ? words('cpus').map(Number) : null,
-      },
+      }),
     });
   return (
     <Stack gap="lg">

@@ -39,6 +39,11 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
   const save = ({ number, words, isChecked }: FormValues): ReturnType<typeof setPolicy> =>
     setPolicy({
       drvm,
+      base: {
+        ...Object.fromEntries(LIMITS.map((name) => [name, policy?.[name]])),
+        gpusOnlyInJobs: policy?.gpusOnlyInJobs ?? false,
+        licenses: policy?.licenses?.map(({ name, count }) => ({ name, count })) ?? [],
+      },
       policy: {
         ...Object.fromEntries(LIMITS.map((name) => [name, number(name)])),
         gpusOnlyInJobs: isChecked('gpusOnlyInJobs'),

@@ -8,8 +8,9 @@ import { type KeyboardEvent, useState } from 'react';
 import { useMutation } from 'urql';
 import { CloseConsoleMutation, ConsolesQuery, OpenConsoleMutation } from '@/graphql/console';
 import { Awaited } from '@/parts/awaited';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
-import { notifyFailure, notifyOutcome } from '@/parts/notify';
+import { notifyFailure } from '@/parts/notify';
 import { useKept } from '@/parts/use-kept';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
@@ -62,6 +63,7 @@ function Consoles({
   const [{ fetching: isOpening }, open] = useMutation(OpenConsoleMutation);
   const [, close] = useMutation(CloseConsoleMutation);
   const [reading, setReading] = useKept('drvs.console.read');
+  const [closed, setClosed] = useState<number>();
   const [isWaking, setWaking] = useState(false);
   if (isSuspension(error))
     return (
@@ -100,7 +102,6 @@ function Consoles({
     else choose(response?.openConsole.console ?? null);
     refresh();
   };
-  const closeOne = () => notifyOutcome(close({ drvm, console: chosen! }), t('closeFailed')).then(refresh);
   const moveByKey = (event: KeyboardEvent<HTMLElement>) => {
     const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
     if (step === undefined) return;
@@ -165,9 +166,23 @@ function Consoles({
             ))}
           </div>
           {chosen !== null && state.kind !== 'ended' && (
-            <Button variant="default" leftSection={<IconPhoneOff size={16} aria-hidden />} onClick={closeOne}>
+            <Button
+              variant="default"
+              leftSection={<IconPhoneOff size={16} aria-hidden />}
+              onClick={() => setClosed(chosen)}
+            >
               {t('hangUp')}
             </Button>
+          )}
+          {closed !== undefined && (
+            <ConfirmDialog
+              title={t('tab', { number: closed, command: commandOf(closed) })}
+              what={t('hangUpWhat')}
+              does={t('hangUp')}
+              act={() => close({ drvm, console: closed })}
+              onClose={() => setClosed(undefined)}
+              onDone={refresh}
+            />
           )}
         </Group>
       )}

@@ -16,7 +16,6 @@ import { editedText } from './edited-text';
 import { contentOf } from './file-requests';
 import classes from './files.module.css';
 import { nameOf } from './paths';
-import { useLeaveWarning } from './use-leave-warning';
 
 const RASTER_IMAGE = /\.(png|jpe?g|gif|webp|avif|bmp|ico)$/i;
 
@@ -98,17 +97,14 @@ function Editor({
   const { shown, restore } = useMemo(() => editedText(file.text), [file.text]);
   const [saved, setSaved] = useState({ text: shown, version: file.version });
   const [text, setText] = useState(shown);
-  const [isLeaving, setLeaving] = useState(false);
   const [{ error, fetching }, saveText] = useMutation(SaveTextFileMutation);
   const name = nameOf(path);
   const isChanged = text !== saved.text;
   const isEditable = mayChange && !!saved.version && restore !== null;
   const isStale = error !== undefined && toApiError(error).code === 'StaleGeneration';
-  useLeaveWarning(isChanged);
 
   const save = async () => {
     if (!saved.version || !restore) return;
-    setLeaving(false);
     const { data } = await saveText({ drvm, path, text: restore(text), version: saved.version });
     if (data) setSaved({ text, version: data.saveTextFile.version });
   };
@@ -121,7 +117,7 @@ function Editor({
     return t(restore ? 'notEditable' : 'mixedLineEnds');
   };
   return (
-    <Dialog title={name} size="xl" onClose={() => (isChanged ? setLeaving(true) : onClose())}>
+    <Dialog title={name} size="xl" isUnsaved={isChanged} onClose={onClose}>
       <Stack>
         {limit() && <Text size="sm">{limit()}</Text>}
         {/* A data URL has an origin of its own, so its scripts are harmless even when it is opened in a tab. */}
@@ -151,7 +147,6 @@ function Editor({
         ) : (
           <Refusal error={error} />
         )}
-        {isLeaving && isChanged && <Question title={t('unsaved')} does={t('discard')} onDo={onClose} />}
         <Group justify="space-between">
           <Download drvm={drvm} path={path} />
           {isEditable && (

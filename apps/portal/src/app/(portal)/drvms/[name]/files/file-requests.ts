@@ -1,7 +1,6 @@
 import { CombinedError } from '@urql/core';
 import { BASE_PATH } from '@/graphql/addresses';
 import { requestHeaders } from '@/graphql/connection';
-import { errorCode } from '@/parts/errors';
 import { within } from './paths';
 import type { UploadPart } from './upload-parts';
 
@@ -22,16 +21,12 @@ export const archiveOf = (drvm: string, path: string): string => addressOf(drvm,
 export const makeFolder = (drvm: string, path: string): Outcome =>
   ask('POST', addressOf(drvm, '/directories'), { path });
 
-/** One that exists is left as it is. */
-export async function makeFile(drvm: string, path: string): Outcome {
-  const missing = await ask('GET', addressOf(drvm, '', { path }));
-  return missing && errorCode(missing) === 'NotFound'
-    ? ask('PUT', contentOf(drvm, path), new Blob())
-    : missing;
-}
+/** A name in use is refused. */
+export const makeFile = (drvm: string, path: string): Outcome =>
+  ask('PUT', addressOf(drvm, '/content', { path, replace: 'false' }), new Blob());
 
-export const rename = (drvm: string, from: string, to: string): Outcome =>
-  ask('POST', addressOf(drvm, '/rename'), { from, to });
+export const rename = (drvm: string, from: string, to: string, replace = false): Outcome =>
+  ask('POST', addressOf(drvm, '/rename'), { from, to, replace });
 
 export const remove = (drvm: string, path: string): Outcome =>
   ask('DELETE', addressOf(drvm, '', { path, recursive: 'true' }));

@@ -25,6 +25,7 @@ import {
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { type DragEvent, useRef, useState } from 'react';
+import { useClient } from 'urql';
 import type { FilesQuery as QueryData } from '@/gen/graphql';
 import { FilesQuery } from '@/graphql/files';
 import { useAmounts } from '@/parts/amounts';
@@ -120,6 +121,7 @@ function Files({
   const [isOver, setOver] = useState(false);
   const [isUnreadable, setUnreadable] = useState(false);
   const resetPicker = useRef<() => void>(null);
+  const client = useClient();
   const uploads = useUploads(drvm, folder, refresh);
   const mayChange = allows(useDrvmAccess(drvm), 'use');
   const files = [...(data?.files ?? [])].sort(
@@ -128,9 +130,11 @@ function Files({
       byName(nameOf(a.path), nameOf(b.path)),
   );
 
-  const send = (chosen: Chosen[]) => {
-    const known = new Set(files.map(({ path }) => nameOf(path)));
-    const names = [...new Set(chosen.map(topNameOf))].filter((each) => known.has(each));
+  const send = async (chosen: Chosen[]) => {
+    // The listing on the screen may be old, or not yet there. Without a listing, every name may be in use.
+    const now = await client.query(FilesQuery, { drvm, path: folder }, { requestPolicy: 'network-only' });
+    const known = now.data && new Set(now.data.files.map(({ path }) => nameOf(path)));
+    const names = [...new Set(chosen.map(topNameOf))].filter((each) => known?.has(each) ?? true);
     if (names.length > 0) setAsked({ about: 'replace', files: chosen, names });
     else uploads.send(chosen);
   };
@@ -185,7 +189,7 @@ function Files({
                 multiple
                 resetRef={resetPicker}
                 onChange={(picked) => {
-                  send(pickedFiles(picked));
+                  void send(pickedFiles(picked));
                   // Otherwise picking the same file again is no change.
                   resetPicker.current?.();
                 }}
@@ -291,7 +295,6 @@ function Files({
               : asked.names.join(', ')
           }
           does={t('replace')}
-          act={async () => ({})}
           onClose={() => setAsked(null)}
           onDone={() => {
             uploads.send(asked.files);

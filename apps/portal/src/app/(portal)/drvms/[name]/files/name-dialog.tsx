@@ -3,7 +3,9 @@ import { TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import type { CombinedError } from 'urql';
+import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Dialog } from '@/parts/dialog';
+import { errorCode } from '@/parts/errors';
 import { Form, FormEnd } from '@/parts/form';
 import { makeFile, makeFolder, rename } from './file-requests';
 import { faultOf, nameOf, within } from './paths';
@@ -28,6 +30,7 @@ export function NameDialog({
   const [name, setName] = useState(path ? nameOf(path) : '');
   const [isAsking, setAsking] = useState(false);
   const [error, setError] = useState<CombinedError>();
+  const [taken, setTaken] = useState<string>();
   const [fault, setFault] = useState<ReturnType<typeof faultOf>>(null);
   const submit = async () => {
     const wrong = faultOf(name);
@@ -37,9 +40,21 @@ export function NameDialog({
     const to = within(folder, name);
     const refused = path ? await rename(drvm, path, to) : await (isFile ? makeFile : makeFolder)(drvm, to);
     setAsking(false);
-    if (refused) setError(refused);
-    else onDone(to);
+    if (!refused) onDone(to);
+    else if (path && errorCode(refused) === 'AlreadyExists') setTaken(to);
+    else setError(refused);
   };
+  if (path && taken)
+    return (
+      <ConfirmDialog
+        title={t('replaceTitle', { count: 1, name })}
+        what={t('renameReplaces', { name, from: nameOf(path) })}
+        does={t('replace')}
+        act={async () => ({ error: (await rename(drvm, path, taken, true)) ?? undefined })}
+        onClose={() => setTaken(undefined)}
+        onDone={() => onDone(taken)}
+      />
+    );
   return (
     <Dialog
       title={path ? t('renameTitle', { name: nameOf(path) }) : t(isFile ? 'newFile' : 'newFolder')}

@@ -4,11 +4,11 @@ import { useRef, useState } from 'react';
 import type { CombinedError } from 'urql';
 import { useAmounts } from '@/parts/amounts';
 import { Refusal } from '@/parts/refusal';
+import { useLeaveWarning } from '@/parts/use-leave-warning';
 import { type Chosen, topNameOf } from './chosen-files';
 import { upload } from './file-requests';
 import { within } from './paths';
 import { uploadParts } from './upload-parts';
-import { useLeaveWarning } from './use-leave-warning';
 
 interface Upload {
   id: number;
@@ -27,7 +27,7 @@ export function useUploads(drvm: string, folder: string, onDone: () => void) {
   const change = (id: number, changes: Partial<Upload>) =>
     setAll((before) => before.map((each) => (each.id === id ? { ...each, ...changes } : each)));
   const drop = (id: number) => setAll((before) => before.filter((each) => each.id !== id));
-  useLeaveWarning(all.some(({ error }) => error === null));
+  useLeaveWarning(() => all.some(({ error }) => error === null));
 
   /** @param chosen one file, or one folder with its contents */
   const sendOne = async (name: string, chosen: readonly Chosen[]) => {

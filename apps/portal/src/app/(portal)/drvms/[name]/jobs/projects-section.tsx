@@ -129,6 +129,8 @@ function ProjectDialog({
     setProject({
       drvm,
       project: project?.name ?? text('name').toLowerCase(),
+      isNew: !project,
+      base: project && { members: project.members, cpuHours: project.cpuHours, gpuHours: project.gpuHours },
       input: {
         members: words('members'),
         cpuHours: number('cpuHours'),

@@ -82,6 +82,7 @@ export function SubmitDialog({
     <Dialog title={t(like ? 'page.again' : 'submitJob')} onClose={onClose}>
       <Form onSubmit={submit}>
         {like && <Text size="sm">{t('page.againWhat', { id: like.job })}</Text>}
+        {like?.job.includes('_') && <Text size="sm">{t('page.againElement', { id: like.job })}</Text>}
         <FileField label={t('file')} onChange={(event) => load(event.currentTarget.files?.[0])} />
         {file.problem && <Input.Error role="alert">{file.problem}</Input.Error>}
         <Textarea
@@ -108,7 +109,7 @@ export function SubmitDialog({
           {projects.length > 0 && (
             <NativeSelect
               label={t('fields.account')}
-              data={[{ value: '', label: t('defaultProject') }, ...projects]}
+              data={[{ value: '', label: t(like ? 'sameProject' : 'defaultProject') }, ...projects]}
               value={values.account ?? ''}
               onChange={(event) => setValues({ ...values, account: event.currentTarget.value })}
             />

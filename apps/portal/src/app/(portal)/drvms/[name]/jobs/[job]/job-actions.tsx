@@ -82,7 +82,7 @@ export function JobActions({
         <SubmitDialog
           drvm={drvm.id}
           like={{
-            job: job.id.split('_')[0]!,
+            job: job.id,
             script: script.text,
             values: asked === 'suggested' ? suggested : {},
           }}

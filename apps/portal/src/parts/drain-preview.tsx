@@ -7,13 +7,13 @@ import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
 import { PreviewDrainMutation } from '@/graphql/node';
 import { useErrorText } from '@/i18n/use-error-text';
-import { useAmounts } from '@/parts/amounts';
-import { Outages } from '@/parts/outages';
-import { Note } from '@/parts/small';
-import { Table } from '@/parts/table';
-import { Tag } from '@/parts/tag';
-import { Trouble } from '@/parts/trouble';
-import { useWords } from '@/parts/use-words';
+import { useAmounts } from './amounts';
+import { Outages } from './outages';
+import { Note } from './small';
+import { Table } from './table';
+import { Tag } from './tag';
+import { Trouble } from './trouble';
+import { useWords } from './use-words';
 
 type Drvm = Gql.PreviewDrainMutation['previewDrain']['drvms'][number];
 

@@ -1,0 +1,55 @@
+'use client';
+import { Stack, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { useMutation } from 'urql';
+import type { OperationFieldsFragment } from '@/gen/graphql';
+import { OperationDrainsQuery, RetryOperationMutation } from '@/graphql/operations';
+import { Awaited } from './awaited';
+import { ConfirmDialog } from './confirm-dialog';
+import { DrainPreview } from './drain-preview';
+import { useMoment } from './use-moment';
+import { usePolledQuery } from './use-polled-query';
+
+export type RetriedOperation = Pick<OperationFieldsFragment, 'id' | 'kind' | 'subject' | 'createdAt'>;
+
+/** A failed operation may be days old: this shows what it is, and of a drain what it would do now. */
+export function RetryDialog({
+  operation: { id, kind, subject, createdAt },
+  onClose,
+  onDone,
+}: {
+  operation: RetriedOperation;
+  onClose: () => void;
+  onDone?: () => void;
+}): ReactNode {
+  const t = useTranslations('operations');
+  const tKinds = useTranslations('operation.kinds');
+  const moment = useMoment();
+  const { data, error, refresh } = usePolledQuery({ query: OperationDrainsQuery, variables: { id } });
+  const [, retry] = useMutation(RetryOperationMutation);
+  const title = `${tKinds.has(kind) ? tKinds(kind) : kind}: ${subject}`;
+  const drains = data?.operation?.drains ?? [];
+  return (
+    <ConfirmDialog
+      title={title}
+      what={t('retryWhat', { at: moment(createdAt) })}
+      does={t('retry')}
+      size={drains.length > 0 ? 'xl' : undefined}
+      isDisabled={!data}
+      act={() => retry({ id })}
+      onClose={onClose}
+      onDone={onDone}
+    >
+      {!data && <Awaited error={error} onRetry={refresh} height={80} />}
+      {drains.map(({ node, saveJobs, suspend }) => (
+        <Stack key={node} gap="xs">
+          <Text size="sm" fw={600}>
+            {t('retryDrains', { node })}
+          </Text>
+          <DrainPreview node={node} saveJobs={saveJobs} suspend={suspend} />
+        </Stack>
+      ))}
+    </ConfirmDialog>
+  );
+}
