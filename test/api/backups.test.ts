@@ -25,6 +25,9 @@ describeWith('restic')('A backup', () => {
   const digest = `sha256:${hash('sha256', archive)}`;
   const file = Buffer.concat([Buffer.alloc(2 ** 18), randomBytes(5_000)]);
   const checks = [];
+  /** The `archive.…` calls that begin or end a transfer, and whether programs could run during each. */
+  const transfers = [];
+  let exportFailure: Error | undefined;
   /** Without a quorum in it, nothing waits for replicas, which these agents never make. */
   const statusOf = () => ({ followers: { wanted: 0, indexes: [], detail: '' } });
 
@@ -68,7 +71,16 @@ describeWith('restic')('A backup', () => {
     }
   }
 
-  function containerCall(_drvmId, method, params) {
+  function containerCall(drvmId, method, params) {
+    if (/^archive\.(begin|commit)/.test(method)) {
+      const specs = agents.flatMap(({ specs }) => specs.get(drvmId) ?? []);
+      transfers.push({
+        method,
+        starts: callsOf('drvm.start').length,
+        isClosed: specs.every((spec) => spec.storageOnly),
+      });
+    }
+    if (method === 'archive.read' && exportFailure) throw exportFailure;
     if (method === 'archive.beginExport') return { files: 1, bytes: file.length };
     if (method === 'archive.read') {
       const entry = {
@@ -341,6 +353,38 @@ describeWith('restic')('A backup', () => {
       expect((await admin.get('/backups/repository')).expect(200).unreadableSnapshots).toEqual([]);
       expect(await db.backup.count({ where: { id: newest } })).toBe(1);
       expect(await measure(db, 'backup.failed')).toEqual([]);
+    });
+
+    test('first keeps the files that it replaces, in a backup that does not count as the newest', async () => {
+      const [{ id: newest }] = (await admin.get('/backups?drvm=aula')).body.items;
+      transfers.length = 0;
+      const { undo } = (await succeeds(restore(newest, { ifNewest: true }))).result;
+      const { starts } = transfers[0];
+      expect(transfers).toEqual(
+        ['beginExport', 'beginImport', 'commitImport'].map((name) => ({
+          method: `archive.${name}`,
+          starts,
+          isClosed: true,
+        })),
+      );
+      expect((await admin.get(`/backups/${undo.backup}`)).body).toMatchObject({
+        drvm: 'aula',
+        state: 'verified',
+        replacedBy: newest,
+        keptUntil: undo.keptUntil,
+      });
+      expect(Math.round((Date.parse(undo.keptUntil) - Date.now()) / 86_400_000)).toBe(14);
+      await catalog.requireNewest(await catalog.manifest(newest), AbortSignal.timeout(TEST_MS));
+    });
+
+    test('is refused when the present files cannot be backed up, and the DRVM runs again', async () => {
+      transfers.length = 0;
+      exportFailure = new DrvsError('InvalidInput', 'a directory is too deep');
+      const { error } = await ended(restore(backup));
+      exportFailure = undefined;
+      expect(error.message).toMatch(/^aula was not restored, .*too deep/);
+      expect(transfers).toMatchObject([{ method: 'archive.beginExport' }]);
+      expect((await admin.get('/drvms/aula')).body.state).toBe('running');
     });
   });
 

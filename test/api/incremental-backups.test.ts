@@ -1,6 +1,7 @@
 // The API's writer and reader of incremental backups, between a supervisor's file methods and restic.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,15 +14,18 @@ import { ChangeExport } from '../../apps/api/src/backups/steps/change-export.js'
 import { importFiles } from '../../apps/api/src/backups/steps/drvm-archive.js';
 import { parseParameters } from '../../libs/dvos/src/driver/methods.js';
 import { PoolFiles } from '../../libs/dvos/src/supervisor/files/pool-files.js';
+import { backupProbePath, inodesOpenForWriting } from '../../libs/dvos/src/supervisor/host/backup-probe.js';
 import { labTest } from '../support/lab.js';
-import { describeWith } from '../support/requirements.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
 
 jest.setTimeout(180_000);
 
-describeWith('restic')('An incremental backup', () => {
+describeWith('restic', 'cc')('An incremental backup', () => {
   const { signal } = new AbortController();
   const noProgress = async () => {};
   const opened = [];
+  /** The processes of the DRVM. Undefined: a node does not list their files. */
+  let pids: number[] | undefined = [];
   let root: string;
   let restic: Restic;
 
@@ -38,7 +42,8 @@ describeWith('restic')('An incremental backup', () => {
   function newHome(script = ':') {
     const folder = join(root, 'drvms', randomUUID());
     for (const name of ['home', 'state']) mkdirSync(join(folder, name), { recursive: true });
-    const files = new PoolFiles({ folder, linux: { number: 1, image: null, homeGiB: 1 } });
+    const agent = async () => ({ result: { path: await backupProbePath() } });
+    const files = new PoolFiles({ folder, agent, linux: { number: 1, image: null, homeGiB: 1 } });
     opened.push(files);
     const sh = (commands) =>
       execFileSync('bash', ['-ec', commands], { cwd: join(folder, 'home'), encoding: 'latin1' });
@@ -49,18 +54,28 @@ describeWith('restic')('An incremental backup', () => {
         sh(
           `find . -mindepth 1 -printf '%p %y %m %l %n %Ts\\n' | sort; find . -type f -exec cksum {} + | sort`,
         ),
+      sh,
+      path: join(folder, 'home'),
       isCut: (_sequence) => false,
+      /** As a primary of 0.5.0 responds. */
+      isOld: false,
       primary: { agent: { callContainer }, drvmId: randomUUID(), signal },
     };
+    let written = 0;
     async function callContainer(_id, method, sent, { body }) {
       if (method === 'job.export') return { result: { jobs: 0, lost: [] }, body: Buffer.from('{}') };
       if (method === 'archive.read' && home.isCut(sent.sequence))
         throw new DrvsError('NodeUnreachable', 'cut');
+      if (home.isOld && method === 'archive.write')
+        for (const { offset, length } of sent.pieces) {
+          expect([0, written]).toContain(offset);
+          written = offset + length;
+        }
       const reply = await files.methods[method](parseParameters(method, sent), { body });
-      return {
-        result: ContainerMethods[method].result.parse(reply instanceof WithBody ? reply.result : reply),
-        body: reply.body,
-      };
+      const result = ContainerMethods[method].result.parse(reply instanceof WithBody ? reply.result : reply);
+      if (home.isOld) delete result.takesHoles;
+      if (home.isOld) for (const piece of result.pieces ?? []) delete piece.inodeNumber;
+      return { result, body: reply.body };
     }
     home.change(script);
     return home;
@@ -74,6 +89,7 @@ describeWith('restic')('An incremental backup', () => {
     };
     await using source = new ChangeExport(
       () => reconnect,
+      async () => pids && new Set(await inodesOpenForWriting(pids)),
       () => {},
     );
     await source.begin(primary);
@@ -86,10 +102,39 @@ describeWith('restic')('An incremental backup', () => {
     return await writeChanges(restic, about, parent, source, noProgress);
   }
 
-  async function restored(manifest) {
-    const { primary, listing } = newHome();
-    await importFiles(primary, manifest, (write) => readFiles(restic, manifest, write, noProgress));
-    return listing();
+  async function restore(manifest, home = newHome()) {
+    await importFiles(home.primary, manifest, (write) => readFiles(restic, manifest, write, noProgress));
+    return home;
+  }
+  const restored = async (manifest) => (await restore(manifest)).listing();
+
+  /** Runs `work` while test/native/slow-writer.c is in the middle of changing each file. */
+  async function whileWriting(home, ways, work) {
+    const program = join(root, 'slow-writer');
+    execFileSync('cc', ['-pthread', '-o', program, join(import.meta.dirname, '../native/slow-writer.c')]);
+    const writers = ways.map((way) =>
+      spawn(program, [way, way], { cwd: home.path, stdio: ['pipe', 'pipe', 'inherit'] }),
+    );
+    const exits = writers.map((writer) => once(writer, 'exit'));
+    try {
+      pids = writers.map(({ pid }) => pid);
+      await Promise.all(writers.map(({ stdout }) => once(stdout, 'readable')));
+      home.change(':');
+      return await work();
+    } finally {
+      pids = [];
+      for (const { stdin } of writers) stdin.end();
+      expect(await Promise.all(exits)).toEqual(ways.map(() => [0, null]));
+    }
+  }
+
+  async function expectReadAgain(ways) {
+    const home = newHome(`for name in idle ${ways.join(' ')}; do head -c 65536 /dev/urandom >$name; done`);
+    const first = await whileWriting(home, ways, () => backUp(home));
+    home.change(':');
+    const second = await backUp(home, first);
+    expect(await restored(second)).toBe(home.listing());
+    expect(second.incremental.readBytes).toBe(ways.length * 65_536);
   }
 
   const TREE = `mkdir a a.b gone; head -c 1500000 /dev/urandom >a/large; ln a/large link; echo 1 >a/same; echo 2 >a.b/mode
@@ -117,6 +162,54 @@ describeWith('restic')('An incremental backup', () => {
     expect(await restored(manifest)).toBe(home.listing());
   });
 
+  describeAsRoot('while programs write', () => {
+    test('reads a file again that was open or mapped for writing, whose times may not show the change', () =>
+      expectReadAgain(['open', 'mapping']));
+
+    labTest('reads a file again that was in the middle of one `write`', () => expectReadAgain(['write']));
+  });
+
+  test('reuses no copy that was read without a check for writers: of 0.5.0, by its primary, or with a silent node', async () => {
+    const home = newHome('echo 1 >file');
+    home.isOld = true;
+    const byOldPrimary = await backUp(home);
+    home.isOld = false;
+    pids = undefined;
+    const withSilentNode = await backUp(home, byOldPrimary).finally(() => {
+      pids = [];
+    });
+    const checked = await backUp(home, withSilentNode);
+    const ofOldRelease = { ...checked, incremental: { ...checked.incremental, checksWriters: undefined } };
+    const backups = [withSilentNode, checked, await backUp(home, ofOldRelease)];
+    expect(backups.map(({ incremental }) => incremental.readBytes)).toEqual([2, 2, 2]);
+  });
+
+  test('stores only the data of sparse files, which a restore and GNU tar make sparse again', async () => {
+    const home =
+      newHome(`put() { head -c $3 /dev/urandom | dd of=$1 seek=$2 oflag=seek_bytes conv=notrunc status=none; }
+      put huge 0 700000; put huge 15G 5000; truncate -s 20G huge; ln huge link; put tail 8M 1001; truncate -s 8M void
+      for i in {1..70}; do put comb \${i}00K 1; done`);
+    const describeFiles = `stat -c '%n %s %h' comb huge link tail void; cksum comb tail void
+      head -c 2M huge | cksum; dd if=huge bs=1M skip=15359 count=2 status=none | cksum; echo $(($(du -sm | cut -f1) < 4))`;
+    const expected = home.sh(describeFiles);
+    home.isCut = (sequence) => sequence > 0;
+    const first = await backUp(home);
+    home.isCut = () => false;
+    const second = await backUp(home, first);
+    expect(first.bytes).toBeLessThan(1_500_000);
+    expect(second).toMatchObject({ format: 3, holeBytes: first.holeBytes, incremental: { readBytes: 0 } });
+    expect((await restore(second)).sh(describeFiles)).toBe(expected);
+    const dump = `restic -r ${restic.location} -p ${restic.location}/drvs-password --no-cache dump`;
+    const byTar = `${dump} ${first.incremental.volumes[0].snapshot} /files.tar | tar x; cd home; ${describeFiles}`;
+    expect(newHome().sh(byTar)).toBe(expected);
+  });
+
+  test('fills the holes with zeros for a primary that takes no gaps', async () => {
+    const home = newHome('truncate -s 2M a; echo data >>a; truncate -s 5M a; truncate -s 2M b');
+    const [manifest, old] = [await backUp(home), Object.assign(newHome(), { isOld: true })];
+    expect((await restore(manifest, old)).listing()).toBe(home.listing());
+  });
+
   labTest('copies the rest of a mostly unused volume within the repository', async () => {
     const home = newHome(TREE);
     const first = await backUp(home);
@@ -134,7 +227,7 @@ describeWith('restic')('An incremental backup', () => {
 
   labTest('spans several volumes and several pages of known files', async () => {
     const home = newHome(
-      `truncate -s 1025M a; mkdir d; for i in {1..${MAX_KNOWN_FILES + 500}}; do echo >d/$i; done; ln d/1 z`,
+      `head -c 1025M /dev/zero >a; mkdir d; for i in {1..${MAX_KNOWN_FILES + 500}}; do echo >d/$i; done; ln d/1 z`,
     );
     const first = await backUp(home);
     expect(first.incremental.volumes).toHaveLength(2);

@@ -1,5 +1,6 @@
 // `drvs backup` of a `linux` DRVM against restic alone on the same files, and the memory of both at a tenth of the size.
 // Then later backups of both, each after 1 % of the data has changed.
+// Last, a backup with its verification and its restore, with and without a hole of 20 GiB, and backups of many fresh files.
 // BENCH_BACKUP_MIB sets the size (1000). Needs root.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -14,6 +15,7 @@ import { startStack } from './support/stack.mjs';
 const MIB = Number(process.env.BENCH_BACKUP_MIB ?? 1_000);
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
 const SAMPLE_MS = 100;
+const FRESH_FILES = 45_000;
 const LARGE_BYTES = Math.round(((MIB / 10) * 2 ** 20 - 200 * 8_192) / 20);
 const password = 'benchmark';
 
@@ -57,11 +59,30 @@ async function secondsOf(run) {
   return (performance.now() - begun) / 1_000;
 }
 
-async function backUp() {
-  let operation = await stack.rest('POST', '/backups', { drvm: 'bench' });
+async function operate(path, body) {
+  let operation = await stack.rest('POST', path, body);
   while (['queued', 'running'].includes(operation.state))
     operation = await stack.rest('GET', `/operations/${operation.id}/wait`);
   if (operation.state !== 'succeeded') throw new Error(JSON.stringify(operation.error));
+  return operation.id;
+}
+
+const backUp = (drvm = 'bench') => operate('/backups', { drvm });
+
+/** Replaces the files of the DRVM `small` with those that `script` makes. */
+async function refill(script) {
+  await stack.drvs('run', 'small', 'sh', '-ec', `rm -rf ./*; ${script}`);
+  await delay(200);
+}
+
+/** Of a file with 100 MiB of data. */
+async function backUpAndRestore(holeGiB) {
+  const half = 'head -c 50M /dev/urandom >>file';
+  await refill(`${half}; truncate -s +${holeGiB}G file; ${half}`);
+  return secondsOf(async () => {
+    const id = await operate('/backups', { drvm: 'small', verify: true });
+    await operate(`/backups/${id}/restore`, {});
+  });
 }
 
 /** Of a process and its descendants; 0 for one that has just ended. */
@@ -116,6 +137,23 @@ try {
     const [{ readBytes, bytes }] = await stack.json('backup', 'list');
     later.percentRead.push((100 * readBytes) / bytes);
   }
+  await stack.drvs('drvm', 'delete', 'bench', '--yes');
+  await stack.drvs(
+    ...'drvm create small --tenant bench --dvos linux --cpu 1 --memory 512Mi --disk 1Gi'.split(' '),
+  );
+  const [dense, sparse] = [[], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    dense.push(await backUpAndRestore(0));
+    sparse.push(await backUpAndRestore(20));
+  }
+  const restoredMiB = Number.parseInt(await stack.drvs('run', 'small', 'du', '-m', 'file'), 10);
+  await refill(
+    `for d in $(seq ${FRESH_FILES / 500}); do mkdir $d; for f in $(seq 500); do echo $d $f >$d/$f; done; done`,
+  );
+  const fresh = {
+    first: await secondsOf(() => backUp('small')),
+    repeat: await secondsOf(() => backUp('small')),
+  };
   const rates = (runs) => runs.map(({ seconds }) => MIB / seconds);
   const peaks = (runs) => runs.map(({ peakMiB }) => peakMiB);
   const report = new Report();
@@ -149,6 +187,22 @@ try {
     peers: later.alone,
     wanted: { most: 3 },
   });
+  report.add({
+    name: 'backup, verification and restore of 100 MiB with a hole of 20 GiB',
+    unit: 's',
+    ours: sparse,
+    peer: 'without the hole',
+    peers: dense,
+    wanted: { most: 1.5 },
+  });
+  report.add({
+    name: 'space of that file after its restore',
+    unit: 'MiB',
+    ours: [restoredMiB],
+    wanted: { most: 105 },
+  });
+  report.add({ name: 'first backup of 45,000 fresh files', unit: 's', ours: [fresh.first] });
+  report.add({ name: 'next backup of those files', unit: 's', ours: [fresh.repeat] });
   report.end();
 } finally {
   await stack.stop();

@@ -80,13 +80,17 @@ describeWith('restic')('Backups', () => {
   );
 
   it(
-    'are restored in place, and snapshots stay',
+    'are restored in place, which can be undone, and snapshots stay',
     async () => {
       await putFile(stack, 'aula', '/home/later', 'written after the backup');
       const later = await describeFiles(stack, 'aula');
       await stack.rest('POST', 'drvms/aula/snapshots', { name: 'lunes 1' });
-      await stack.json(...words('backup restore aula --yes'));
+      const { stdout } = await stack.drvs(...words('backup restore aula --yes'));
       expect(await describeFiles(stack, 'aula')).toEqual(files);
+      const [, undo] = /To undo this, until .*: drvs (backup restore \S+)/.exec(stdout);
+      await stack.json(...words(`${undo} --yes`));
+      expect(await describeFiles(stack, 'aula')).toEqual(later);
+      expect(await stack.json(...words('backup restore aula --yes'))).toMatchObject({ backup });
       await stack.json(...words('drvm restore --yes aula'), 'lunes 1');
       expect(await describeFiles(stack, 'aula')).toEqual(later);
       await stack.json(...words('drvm delete-snapshot --yes aula'), 'lunes 1');
@@ -166,7 +170,7 @@ describeWith('restic')('Backups', () => {
       await rename(repository, `${repository}.away`);
       const { error } = await operate(stack, 'POST', 'backups', { drvm: 'aula' });
       await rename(`${repository}.away`, repository);
-      expect(error.message).toMatch(/is missing; it held 1 backups/);
+      expect(error.message).toMatch(/is missing; it held 4 backups/);
     },
     SLOW_MS,
   );
@@ -205,6 +209,7 @@ describeWith('restic')('Backups', () => {
       expect(await stack.list('backups')).toMatchObject([
         { drvm: 'aula', isScheduled: true, state: 'verified' },
         { kind: 'control-plane', isScheduled: true, state: 'verified' },
+        ...Array(3).fill({ drvm: 'aula', keptUntil: expect.any(String) }),
         { id: backup },
       ]);
       await eventually('the alert ends', async () => !(await isAlerted()), 120_000);

@@ -88,7 +88,7 @@ describeOnNodes('A vm DRVM', 2, () => {
     await drvs('drvm restore lab 1 --yes');
     expect(await sh('cat file; df -BG --output=size / | tail -n 1 | tr -dc 0-9')).toBe('before\n2');
     await drvs('drvm delete-snapshot lab 1 --yes');
-    expect(await drvs('drvm snapshots lab')).toEqual([]);
+    expect(await drvs('drvm snapshots lab')).toEqual([{ name: expect.stringMatching(/^before-restore-/) }]);
     await expect(drvs('drvm resize lab disk=1Gi')).rejects.toThrow('only grow');
   });
 

@@ -30,6 +30,11 @@ export const ArchiveEntry = z.object({
   /** The text of a symbolic link, or the path of the file that a hard link names. */
   target: z.string().max(MAX_ARCHIVE_PATH_LENGTH),
   size: Count,
+  /**
+   * The length of a file with holes. Its `size` bytes are then in GNU tar's sparse format 1.0: a map of the ranges that have
+   * data, and those ranges. No import gets such an entry.
+   */
+  sparseSize: Count.optional(),
   mode: Count.max(0o7777),
   uid: z.uint32(),
   gid: z.uint32(),
@@ -51,8 +56,12 @@ const ArchivePiece = z.object({
   entry: ArchiveEntry,
   offset: Count,
   length: Count,
-  /** This field and the next two are only in an incremental export. */
+  /** This field and the next ones are only in an incremental export. */
   stamp: Stamp.optional(),
+  /** Of a file that is read. Its stamp counts only if `OpenForWriting` has listed this number on no node. */
+  inodeNumber: z.string().max(20).optional(),
+  /** A hash of a sparse file's map. The map can change while the stamp does not. */
+  mapHash: Stamp.optional(),
   /** The stamp is known, so this is the file's only piece. It has neither data nor ACLs. */
   isUnchanged: z.boolean().optional(),
   /** Set for a file with several names. */
@@ -74,7 +83,7 @@ const Pieces = z.array(ArchivePiece).max(ARCHIVE_BATCH_PIECES);
 /** How far an interrupted export has come: its last complete entry, and the part of the next file. Empty at the start. */
 const ExportPosition = z.object({
   after: z.object({ path: ArchiveEntry.shape.path, isDirectory: z.boolean() }).optional(),
-  partial: z.object({ stamp: Stamp, offset: Count }).optional(),
+  partial: z.object({ stamp: Stamp, mapHash: Stamp.optional(), offset: Count }).optional(),
 });
 export type ExportPosition = z.infer<typeof ExportPosition>;
 
@@ -93,6 +102,12 @@ const ExportedBatch = z.object({
 });
 export type ExportedBatch = z.infer<typeof ExportedBatch>;
 
+/** The method of `pool.callFiles` that lists the files that a DRVM's processes on the node have open or mapped for writing. */
+export const OpenForWriting = {
+  method: 'home.openForWriting',
+  result: z.object({ inodes: z.array(z.string()) }),
+} as const;
+
 const Refusal = z.object({
   code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
   message: z.string(),
@@ -105,7 +120,11 @@ export const ArchiveMethods = {
   'archive.beginExport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     tags: ['keepsFiles'],
-    params: Session.extend({ changesFrom: ExportPosition.optional() }),
+    params: Session.extend({
+      changesFrom: ExportPosition.optional(),
+      /** The caller accepts entries with `sparseSize`. */
+      takesSparse: z.boolean().optional(),
+    }),
     result: ArchiveTotals.extend({
       /** The export honours `changesFrom` and `known`. */
       isIncremental: z.boolean().optional(),
@@ -134,11 +153,11 @@ export const ArchiveMethods = {
     params: ArchiveTotals.extend({ dataBytes: Count, localBytes: Count, node: z.string() }),
     result: z.object({ refusal: Refusal.optional() }),
   },
-  /** `isOwn`: the backup was made of this DRVM. `takesQueue`: the primary has `job.import`. */
+  /** `isOwn`: the backup was made of this DRVM. `takesQueue`: the primary has `job.import`. `takesHoles`: the pieces of a file may leave gaps. */
   'archive.beginImport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     params: Session.extend({ ...ArchiveTotals.shape, isOwn: z.boolean().optional() }),
-    result: z.object({ takesQueue: z.boolean().optional() }),
+    result: z.object({ takesQueue: z.boolean().optional(), takesHoles: z.boolean().optional() }),
   },
   'archive.write': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
@@ -162,7 +181,9 @@ export const BackupView = z.object({
   drvmId: z.uuid().nullable(),
   createdAt: z.iso.datetime(),
   files: Count,
-  bytes: Count.meta({ description: 'Before deduplication and compression' }),
+  bytes: Count.meta({
+    description: 'Before deduplication and compression, without the holes of sparse files',
+  }),
   readBytes: Count.optional().meta({
     description: 'Bytes of files that an incremental backup read from the DRVM',
   }),
@@ -171,6 +192,10 @@ export const BackupView = z.object({
   }),
   isScheduled: z.boolean().meta({ description: 'Removed by the retention of the schedule' }),
   keptUntil: z.iso.datetime().optional().meta({ description: 'Kept until this time, and then removed' }),
+  replacedBy: z.uuid().optional().meta({
+    description:
+      'Set if a restore in place made this backup of the files that it replaced: the id of the backup that it restored',
+  }),
   isForeign: z.boolean().meta({ description: 'Made by another cluster' }),
   state: z.enum(['unverified', 'verified', 'damaged']),
   verifiedAt: z.iso.datetime().nullable(),

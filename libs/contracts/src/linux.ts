@@ -256,6 +256,8 @@ export const LinuxServices = {
   'home.rename': { params: z.object({ from: AccountName, to: AccountName }), result: Done },
   /** With personal accounts, whose files the supervisor cannot read. */
   'home.measure': { params: z.object({}), result: HomeMeasurement },
+  /** The path of the program with which a backup finds the holes of files. The agent may have to compile it. */
+  'home.backupProbe': { params: z.object({}), result: z.object({ path: z.string() }) },
   /** The deleted files in `/home` that the slice's tasks keep open, which no walk finds. */
   'home.deletedFiles': { params: z.object({}), result: z.array(DeletedFile) },
   'home.foreignFiles': { params: z.object({}), result: z.array(ForeignFile) },

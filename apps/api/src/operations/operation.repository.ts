@@ -71,6 +71,12 @@ export const operationRepository = {
     await tx.$executeRaw`UPDATE operation SET params = params || jsonb_build_object('requestKey', gen_random_uuid()) WHERE id = ${id}::uuid`;
   },
 
+  /** Records that the DRVM's files have changed since the backups that were made while it was stopped. */
+  async outdateBackups(tx: Transaction, drvmId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE operation SET params = params || '{"isOutdated": true}'
+      WHERE drvm_id = ${drvmId}::uuid AND kind = 'drvm.backup' AND params -> 'isOutdated' IS NULL`;
+  },
+
   /** @param confirmations by node id */
   async addConfirmations(tx: Transaction, id: string, confirmations: Record<string, object>): Promise<void> {
     await tx.$executeRaw`UPDATE operation SET answers = answers || ${JSON.stringify(confirmations)}::jsonb WHERE id = ${id}::uuid`;

@@ -1,5 +1,5 @@
 import type { RouteRequest } from '@drvs/client';
-import type { BackupView, OperationView } from '@drvs/contracts';
+import { type BackupView, type OperationView, RESTORE_UNDO_DAYS } from '@drvs/contracts';
 import { parseCpu, parseDiskGiB, parseMemoryMiB, parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { bodyOf, Exit, Failure, usage } from '../failure.js';
@@ -168,7 +168,7 @@ function registerRestore(backup: Command, shell: Shell): void {
         await shell.confirm(
           lost
             ? `Restore ${rest.into ?? drvm} to ${createdAt} if its storage is lost?`
-            : `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs are terminated and later changes are lost.`,
+            : `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs are terminated, and its present files are replaced. They stay in a backup for ${RESTORE_UNDO_DAYS} days.`,
           yes,
         );
       const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost, ifNewest: id !== which.toLowerCase() };
@@ -202,10 +202,15 @@ interface Restored {
   trouble?: string;
   /** That was put back into the storage pool. */
   image?: string;
+  /** The backup of the files that were replaced. */
+  undo?: { backup: string; keptUntil: string };
 }
 
-function describeRestored({ drvm, backup, createdAt, isRestored, trouble, image }: Restored): string {
-  if (isRestored) return `${drvm} is restored from ${backup} of ${createdAt}\n`;
+function describeRestored({ drvm, backup, createdAt, isRestored, trouble, image, undo }: Restored): string {
+  const howToUndo = undo
+    ? `  To undo this, until ${undo.keptUntil.slice(0, 16)}Z: drvs backup restore ${undo.backup}\n`
+    : '';
+  if (isRestored) return `${drvm} is restored from ${backup} of ${createdAt}\n${howToUndo}`;
   if (image) return `${drvm} has its files, and its image is restored\n`;
   if (!trouble) return `${drvm} has its files and is unchanged\n`;
   return `${drvm} was left as it is, but is degraded: ${trouble}
@@ -223,7 +228,7 @@ async function restoreLost(shell: Shell): Promise<void> {
     ({ name }) => name,
     async (drvm) => {
       // Also when it is damaged: going back further is the user's decision.
-      const newest = backups.find(({ drvmId }) => drvmId === drvm.id);
+      const newest = backups.find(({ drvmId, replacedBy }) => drvmId === drvm.id && !replacedBy);
       if (newest === undefined)
         throw new Failure(
           'NotFound',
@@ -247,7 +252,10 @@ async function restoreLost(shell: Shell): Promise<void> {
   if (failed) throw new Exit(1);
 }
 
-/** By name it is the newest, also when that is damaged: going back further is the user's decision. */
+/**
+ * By name it is the newest, also when that is damaged: going back further is the user's decision.
+ * A backup of the files that a restore has replaced is found only by its id.
+ */
 async function findBackup(shell: Shell, which: string): Promise<BackupView> {
   const { api } = shell;
   const found = await api.list('/backups', { query: { drvm: which } });
@@ -256,7 +264,12 @@ async function findBackup(shell: Shell, which: string): Promise<BackupView> {
     throw new Failure('NotFound', `there is no backup of ${which}`, { hint: 'See `drvs backup list`.' });
   const own = found.some(({ isForeign }) => !isForeign) ? found.filter(({ isForeign }) => !isForeign) : found;
   const names = [...new Set(own.map(subjectOf))];
-  if (names.length === 1) return own[0]!;
+  const newest = own.find(({ replacedBy }) => !replacedBy);
+  if (names.length === 1 && newest) return newest;
+  if (names.length === 1)
+    throw new Failure('NotFound', `${which} only has backups of files that a restore replaced`, {
+      hint: `Name one by its id, such as ${own[0]!.id}.`,
+    });
   throw new Failure('InvalidInput', `several departments have backups of ${which}`, {
     hint: `Name one: ${names.join(', ')}.`,
   });
@@ -312,6 +325,13 @@ function requireWait(wait: boolean): void {
 const subjectOf = ({ tenant, drvm }: BackupView): string =>
   drvm === null ? 'control plane' : `${tenant}~${drvm}`;
 
+function originOf({ isForeign, isScheduled, replacedBy, keptUntil }: BackupView): string {
+  if (isForeign) return 'other cluster';
+  if (replacedBy) return 'before restore';
+  if (keptUntil) return 'before deletion';
+  return isScheduled ? 'schedule' : 'manual';
+}
+
 function showBackups(shell: Shell, backups: readonly BackupView[]): void {
   shell.table(
     backups,
@@ -322,9 +342,9 @@ function showBackups(shell: Shell, backups: readonly BackupView[]): void {
       FILES: ({ files }) => String(files),
       SIZE: ({ bytes }) => formatBytes(bytes),
       STATE: ({ state }) => state,
-      ORIGIN: ({ isForeign, isScheduled }) =>
-        isForeign ? 'other cluster' : isScheduled ? 'schedule' : 'manual',
+      ORIGIN: originOf,
       READ: ({ bytes, readBytes = bytes }) => formatBytes(readBytes),
+      'KEPT UNTIL': ({ keptUntil }) => (keptUntil ? `${keptUntil.slice(0, 16)}Z` : ''),
     },
     'no backups; create one with `drvs backup create DRVM`',
   );

@@ -37,18 +37,21 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .argument('<snapshot>')
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
-      if (!(await list(shell, name)).some((each) => each.name === snapshot))
+      const before = (await list(shell, name)).map((each) => each.name);
+      if (!before.includes(snapshot))
         throw new Failure('NotFound', `${name} has no snapshot ${snapshot}`, {
           hint: `See \`drvs drvm snapshots ${name}\`.`,
         });
       await shell.confirm(
-        `Restore all files of ${name} from ${snapshot}? Later changes are lost.`,
+        `Restore all files of ${name} from ${snapshot}? Later changes are lost, except that guests keep theirs in a new snapshot.`,
         options.yes,
       );
       await shell.api.post('/drvms/{drvm}/snapshots/{name}/restore', { drvm: name, name: snapshot });
+      const undo = (await list(shell, name)).find((each) => !before.includes(each.name));
+      const howToUndo = undo ? `  To undo this: drvs drvm restore ${name} ${undo.name}\n` : '';
       shell.result<SnapshotView>(
         { name: snapshot },
-        () => `the files of ${name} are restored from ${snapshot}\n`,
+        () => `the files of ${name} are restored from ${snapshot}\n${howToUndo}`,
       );
     });
 

@@ -117,3 +117,6 @@ export type DrvmAccess = (typeof DRVM_ACCESS)[number];
 
 export const includesAccess = (held: DrvmAccess, needed: DrvmAccess): boolean =>
   DRVM_ACCESS.indexOf(held) >= DRVM_ACCESS.indexOf(needed);
+
+/** A restore in place keeps a backup of the files that it replaces for this long. */
+export const RESTORE_UNDO_DAYS = 14;

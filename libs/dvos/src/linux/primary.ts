@@ -147,8 +147,7 @@ export class LinuxPrimary implements Primary {
       ...accountMethods(parts, hasJobs, (from, to) => jobTable.renamePerson(from, to)),
       ...jobMethods(withJobs),
       async 'archive.beginImport'(params, context) {
-        await archives['archive.beginImport'](params, context);
-        return { takesQueue: true };
+        return { ...(await archives['archive.beginImport'](params, context)), takesQueue: true };
       },
       async 'archive.commitImport'(params, context) {
         await holdJobsForRestore(withJobs);

@@ -38,7 +38,8 @@ export function backupViewOf({
   verifiedAt,
   damage,
 }: Backup): BackupView {
-  const { createdAt, files, bytes, isScheduled, keptUntil, snapshot, incremental } = Manifest.parse(manifest);
+  const { createdAt, files, bytes, isScheduled, keptUntil, replacedBy, snapshot, incremental } =
+    Manifest.parse(manifest);
   return {
     id,
     kind: drvmId === null ? 'control-plane' : 'drvm',
@@ -52,6 +53,7 @@ export function backupViewOf({
     jobs: incremental?.jobs,
     isScheduled,
     keptUntil,
+    replacedBy,
     isForeign,
     state: damage !== null ? 'damaged' : verifiedAt === null ? 'unverified' : 'verified',
     verifiedAt: verifiedAt?.toISOString() ?? null,
@@ -143,8 +145,11 @@ export class BackupCatalog {
     const listing = await this.scan(await this.repository(signal));
     const known = await this.manifests();
     const newer = known.find(
-      ({ id, clusterId, drvm }) =>
-        id > chosen.id && clusterId === chosen.clusterId && drvm?.id === chosen.drvm?.id,
+      ({ id, clusterId, drvm, replacedBy }) =>
+        replacedBy === undefined &&
+        id > chosen.id &&
+        clusterId === chosen.clusterId &&
+        drvm?.id === chosen.drvm?.id,
     );
     if (newer) {
       throw new DrvsError(
@@ -315,7 +320,7 @@ export class BackupCatalog {
   async #forgetVolumes(restic: Restic, unused: readonly ResticSnapshot[]): Promise<void> {
     if (unused.length === 0) return;
     const running = await this.database.unrestricted.operation.findMany({
-      where: { kind: { in: BACKUP_KINDS }, state: { in: ['queued', 'running'] } },
+      where: { kind: { in: [...BACKUP_KINDS, 'drvm.restore'] }, state: { in: ['queued', 'running'] } },
       select: { drvmId: true },
     });
     const busyDrvms = running.map(({ drvmId }) => drvmId);

@@ -49,18 +49,22 @@ const Volume = z.object({
 export type Volume = z.infer<typeof Volume>;
 
 export const Manifest = z.object({
-  /** 2 with `incremental`, which releases up to 0.4 cannot read. */
-  format: z.literal([1, 2]),
+  /** 2 with `incremental`, which releases up to 0.4 cannot read. 3 with `holeBytes`, which 0.5 cannot. */
+  format: z.literal([1, 2, 3]),
   id: z.uuid(),
   clusterId: z.uuid(),
   createdAt: z.iso.datetime(),
   isScheduled: z.boolean(),
   /** Retention removes the backup after this time, and not before. */
   keptUntil: z.iso.datetime().optional(),
+  /** Of the files that a restore in place has replaced: the backup that it restored. */
+  replacedBy: z.uuid().optional(),
   /** The restic snapshot of the archive, or of the index. */
   snapshot: SnapshotId,
   files: z.int().min(0),
   bytes: z.int().min(0),
+  /** What the holes of sparse files add to `bytes`. */
+  holeBytes: z.number().min(0).optional(),
   incremental: z
     .object({
       /** The oldest first. */
@@ -69,6 +73,8 @@ export const Manifest = z.object({
       round: z.int().min(0),
       jobs: z.int().min(0),
       readBytes: z.int().min(0),
+      /** No file has a stamp that was open for writing. Without this, as from 0.5, a reused copy may be stale. */
+      checksWriters: z.boolean().optional(),
     })
     .optional(),
   /** Null for the control plane. */
@@ -102,9 +108,13 @@ export const Manifest = z.object({
 export type Manifest = z.infer<typeof Manifest>;
 
 /** What is known of a backup before it is written. */
-export type About = Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'keptUntil' | 'drvm'>;
+export type About = Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'keptUntil' | 'replacedBy' | 'drvm'>;
 
 export const volumesOf = ({ incremental }: Manifest): Volume[] => incremental?.volumes ?? [];
+
+/** The length of all files, with their holes. */
+export const lengthOf = ({ bytes, holeBytes = 0 }: Manifest): number =>
+  Math.min(bytes + holeBytes, Number.MAX_SAFE_INTEGER);
 
 /** Called with the part that is done, from 0 to 1. */
 export type OnProgress = (fraction: number) => Promise<void>;

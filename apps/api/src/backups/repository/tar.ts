@@ -17,6 +17,8 @@ const MODE_IS_GIVEN = 0o100000;
 const MIN_CHUNK_BYTES = 64 * 1024;
 /** The keywords that `tar --acls` reads. */
 const [ACL, DEFAULT_ACL] = ['SCHILY.acl.access', 'SCHILY.acl.default'];
+/** A tar that does not know these keywords extracts a sparse file's map and data below this folder. */
+const SPARSE = { name: 'GNU.sparse.name', size: 'GNU.sparse.realsize', folder: 'GNUSparseFile.0' };
 
 /** A range of an entry's data. An entry without data has one empty piece. */
 export interface Piece {
@@ -89,7 +91,17 @@ export async function* piecesOfTar(data: Readable): AsyncGenerator<Piece> {
   }
 }
 
-export async function* batchesOf(source: AsyncIterable<Piece>): AsyncGenerator<ArchiveBatch> {
+export function* piecesOfBatch({ pieces, body }: ArchiveBatch): Generator<Piece> {
+  let at = 0;
+  for (const { entry, offset, length } of pieces) {
+    yield { entry, offset, bytes: body.subarray(at, at + length) };
+    at += length;
+  }
+}
+
+export async function* batchesOf(
+  source: AsyncIterable<Piece> | Iterable<Piece>,
+): AsyncGenerator<ArchiveBatch> {
   let pieces: ArchivePiece[] = [];
   let chunks: Uint8Array[] = [];
   let size = 0;
@@ -109,6 +121,7 @@ function headerOf({
   kind,
   target,
   size,
+  sparseSize,
   mode,
   uid,
   gid,
@@ -119,7 +132,7 @@ function headerOf({
 }: ArchiveEntry): Partial<Header> & { name: string } {
   const nanos = String((modifiedMs % 1_000) * 1_000_000 + modifiedNanos).padStart(9, '0');
   return {
-    name: `./${path}`,
+    name: sparseSize === undefined ? `./${path}` : `./${SPARSE.folder}/${path}`,
     type: kind,
     linkname: kind === 'link' ? `./${target}` : target,
     size,
@@ -131,6 +144,12 @@ function headerOf({
       mtime: `${Math.floor(modifiedMs / 1_000)}.${nanos}`,
       ...(acl && { [ACL]: acl }),
       ...(defaultAcl && { [DEFAULT_ACL]: defaultAcl }),
+      ...(sparseSize !== undefined && {
+        'GNU.sparse.major': 1,
+        'GNU.sparse.minor': 0,
+        [SPARSE.name]: `./${path}`,
+        [SPARSE.size]: sparseSize,
+      }),
     },
   };
 }
@@ -142,13 +161,16 @@ function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntr
     mtime = '',
     [ACL]: acl,
     [DEFAULT_ACL]: defaultAcl,
+    [SPARSE.name]: path = name,
+    [SPARSE.size]: sparseSize,
   } = (pax ?? {}) as Record<string, string>;
   const [seconds = Number.NaN, nanos = 0] = mtime.split('.').map(Number);
   return ArchiveEntry.parse({
-    path: name.slice('./'.length),
+    path: path.slice('./'.length),
     kind: type,
     target: (linkname ?? '').slice(type === 'link' ? './'.length : 0),
     size: type === 'file' ? size : 0,
+    ...(sparseSize && { sparseSize: Number(sparseSize) }),
     mode,
     uid: Number(uid),
     gid: Number(gid),

@@ -20,8 +20,9 @@ import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { exportControlPlane } from '../control-plane/control-plane.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
+import type { Restic } from '../repository/restic.js';
 import { expiredBackups, lapsedBackups } from '../repository/retention.js';
-import { type ArchiveSource, type Manifest, writeBackup } from '../repository/stored-backup.js';
+import { type About, type ArchiveSource, writeBackup } from '../repository/stored-backup.js';
 import { BackupStep } from './backup-step.js';
 import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } from './backup-steps.js';
 import { exportFiles } from './drvm-archive.js';
@@ -30,6 +31,7 @@ import { finishRestore, loadBackup } from './drvm-restore.js';
 import { EnvironmentBackups } from './environment-backups.js';
 import { ImageBackups } from './image-backups.js';
 import { backUpChanges, stoppedDuringBackup } from './incremental-backup.js';
+import type { StoreDrvm } from './undo-backup.js';
 
 /** Executes the steps of backups, verifications, restores and prunes. */
 @Injectable()
@@ -68,7 +70,8 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const steps = {
       'backup-store': () => this.#store(step),
       'backup-verify': () => this.#verify(step),
-      'backup-load': () => loadBackup(step, this.catalog, this.images),
+      'backup-load': () =>
+        loadBackup(step, this.catalog, this.images, (...args) => this.#storeDrvm(step, ...args)),
       'backup-finish': () => finishRestore(step),
       'backup-prune': () => this.#prune(step),
     };
@@ -113,12 +116,15 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const restic = await this.catalog.openForWriting(signal);
     const { clusterId } = await this.catalog.state();
     const about = { id, clusterId, isScheduled: work.isScheduled === true, keptUntil: work.keptUntil };
-    const write = (drvm: Manifest['drvm']) => async (source: ArchiveSource) => {
-      await this.catalog.add([await writeBackup(restic, { ...about, drvm }, source, step.storeProgress())]);
-    };
     const isStored = (await this.database.unrestricted.backup.count({ where: { id } })) > 0;
     if (work.isControlPlane) {
-      if (!isStored) await exportControlPlane(this.config, this.secrets, signal, write(null));
+      if (!isStored)
+        await exportControlPlane(
+          this.config,
+          this.secrets,
+          signal,
+          this.#writer(step, restic, { ...about, drvm: null }),
+        );
       return {};
     }
     const isStopped = step.context.kind === 'drvm.backup';
@@ -127,26 +133,34 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       warnings.push(text);
       step.context.log(text);
     };
-    if (!isStored) {
-      const drvm = await step.settledDrvm();
-      refuseUnfinishedRestore(drvm);
-      const image = await this.images.store(step, restic, warn);
-      if (isStopped) await step.start({ storageOnly: true });
-      else if (drvm.wantedState === 'stopped') throw stoppedDuringBackup(drvm.name);
-      const definition = {
-        ...definitionOf(drvm),
-        ...(await relatedSettingsOf(this.database.unrestricted, drvm)),
-        image,
-        environment: await this.environments.describe(drvm.tenantId, drvm.environment),
-      };
-      const manifest =
-        capabilitiesOf(drvm.dvos).slurmJobs &&
-        (await backUpChanges(step, this.catalog, restic, { ...about, drvm: definition }, warn));
-      if (manifest) await this.catalog.add([manifest]);
-      else await exportFiles(await step.primary(), write(definition), warn);
-    }
+    if (!isStored) await this.#storeDrvm(step, restic, about, warn);
     if (isStopped) await step.stop();
     return warnings.length > 0 ? { output: { warnings } } : {};
+  }
+
+  async #storeDrvm(step: BackupStep, ...[restic, about, warn]: Parameters<StoreDrvm>): Promise<void> {
+    const drvm = await step.settledDrvm();
+    refuseUnfinishedRestore(drvm);
+    const image = await this.images.store(step, restic, warn);
+    const { kind } = step.context;
+    if (kind === 'drvm.backup') await step.start({ storageOnly: true });
+    if (kind === 'backup.create' && drvm.wantedState === 'stopped') throw stoppedDuringBackup(drvm.name);
+    const definition = {
+      ...definitionOf(drvm),
+      ...(await relatedSettingsOf(this.database.unrestricted, drvm)),
+      image,
+      environment: await this.environments.describe(drvm.tenantId, drvm.environment),
+    };
+    const whole = { ...about, drvm: definition };
+    const manifest =
+      capabilitiesOf(drvm.dvos).slurmJobs && (await backUpChanges(step, this.catalog, restic, whole, warn));
+    if (manifest) await this.catalog.add([manifest]);
+    else await exportFiles(await step.primary(), this.#writer(step, restic, whole), warn);
+  }
+
+  #writer(step: BackupStep, restic: Restic, about: About): (source: ArchiveSource) => Promise<void> {
+    return async (source) =>
+      this.catalog.add([await writeBackup(restic, about, source, step.storeProgress())]);
   }
 
   async #verify(step: BackupStep): Promise<StepOutcome> {

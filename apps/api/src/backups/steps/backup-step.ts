@@ -108,6 +108,7 @@ export class BackupStep {
 
   /** The progress of writing a backup, which its verification may follow. */
   storeProgress(): OnProgress {
+    if (this.context.kind === 'drvm.restore') return this.progress(1 / 3, 0.45);
     return this.progress(0, this.work.verify ? 0.5 : 1);
   }
 

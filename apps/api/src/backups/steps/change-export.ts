@@ -1,6 +1,6 @@
 /** Reads the queue and the changed files of a `linux` DRVM. After an interruption, it continues on the primary of that time. */
 import { randomUUID } from 'node:crypto';
-import { DrvsError, type ExportPosition, MAX_OPEN_LINKS } from '@drvs/contracts';
+import { type ArchivePiece, DrvsError, type ExportPosition, MAX_OPEN_LINKS } from '@drvs/contracts';
 import type { PreviousFiles } from '../repository/incremental/previous-files.js';
 import type { Change, ChangeSource } from '../repository/incremental/write-changes.js';
 import { isLastPiece } from '../repository/tar.js';
@@ -18,12 +18,17 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   isIncremental = false;
   #reader!: ExportReader;
   #position: ExportPosition = {};
+  #written: ReadonlySet<string> | undefined;
   /** By inode, the files whose other names are still to come. A new primary does not know them. */
   readonly #firstNames = new Map<string, { path: string; namesLeft: number }>();
 
-  /** @param newOutage is called once for each series of failures without progress */
+  /**
+   * @param newOutage is called once for each series of failures without progress
+   * @param findWritten gives the inode numbers of the files that are open for writing on any node, or undefined if that is unknown
+   */
   constructor(
     private readonly newOutage: () => Reconnect,
+    private readonly findWritten: () => Promise<ReadonlySet<string> | undefined>,
     private readonly onWarning: (text: string) => void,
   ) {}
 
@@ -33,11 +38,13 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
     const { result } = await agent.callContainer(
       drvmId,
       'archive.beginExport',
-      { session: this.#reader.session, changesFrom: this.#position },
+      { session: this.#reader.session, changesFrom: this.#position, takesSparse: true },
       { signal, timeoutMs: CALL_TIMEOUT_MS },
     );
     this.estimatedBytes = result.bytes;
     this.isIncremental = result.isIncremental === true;
+    // After the export has begun, and before it reads: a later write gives its file a later time.
+    if (this.isIncremental) this.#written = await this.findWritten();
   }
 
   async *queue(): AsyncGenerator<{ page: string; jobs: number }> {
@@ -61,7 +68,11 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
       this.readBytes += body.length;
       let at = 0;
       for (const piece of result.pieces) {
-        const change = this.#accept({ ...piece, bytes: body.subarray(at, at + piece.length) });
+        const change = this.#accept({
+          ...piece,
+          stamp: this.#trustedStampOf(piece),
+          bytes: body.subarray(at, at + piece.length),
+        });
         at += piece.length;
         if (change) yield change;
       }
@@ -86,19 +97,26 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
     throw new DrvsError('ContainerUnreachable', 'the DRVM’s primary moved to a node of an earlier release');
   }
 
+  /** A file gets a new stamp only if nobody can have been writing to it. A primary of 0.5 does not say which file it is. */
+  #trustedStampOf({ stamp, inodeNumber, isUnchanged }: ArchivePiece): string | undefined {
+    const isSettled = inodeNumber !== undefined && this.#written?.has(inodeNumber) === false;
+    return isUnchanged || isSettled ? stamp : undefined;
+  }
+
   /** Advances the position, and turns a copy of a file from before an interruption into a hard link. */
   #accept(change: Change): Change | undefined {
-    const { entry, offset, bytes, stamp, inode } = change;
+    const { entry, offset, bytes, stamp, mapHash, inode } = change;
     const first = inode && this.#firstNames.get(inode.key);
     if (!change.isUnchanged && !isLastPiece(change)) {
-      this.#position.partial = stamp === undefined ? undefined : { stamp, offset: offset + bytes.length };
+      this.#position.partial =
+        stamp === undefined ? undefined : { stamp, mapHash, offset: offset + bytes.length };
       return first ? undefined : change;
     }
     this.#position = { after: { path: entry.path, isDirectory: entry.kind === 'directory' } };
     if (first) {
       if (--first.namesLeft === 0) this.#firstNames.delete(inode.key);
       return {
-        entry: { ...entry, kind: 'link', target: first.path, size: 0 },
+        entry: { ...entry, kind: 'link', target: first.path, size: 0, sparseSize: undefined },
         offset: 0,
         bytes: NO_BYTES,
         inode,

@@ -2,7 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import type { ArchiveBatch, ExportedBatch, KnownFiles } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
-import type { ArchiveSource, Manifest } from '../repository/stored-backup.js';
+import { SparseUnpacker } from '../repository/sparse-unpacker.js';
+import { type ArchiveSource, lengthOf, type Manifest } from '../repository/stored-backup.js';
+import { batchesOf } from '../repository/tar.js';
 
 /** Batches requested ahead, so that the node reads while restic works. */
 const READ_AHEAD = 8;
@@ -87,7 +89,7 @@ export async function exportFiles<T>(
 /** Replaces all files with those that `produce` writes, if it succeeds. */
 export async function importFiles(
   { agent, drvmId, signal }: Primary,
-  { files, bytes, drvm }: Pick<Manifest, 'files' | 'bytes' | 'drvm'>,
+  manifest: Manifest,
   produce: (write: (batch: ArchiveBatch) => Promise<unknown>, takesQueue: boolean) => Promise<void>,
 ): Promise<void> {
   const session = randomUUID();
@@ -95,14 +97,16 @@ export async function importFiles(
   const { result } = await agent.callContainer(
     drvmId,
     'archive.beginImport',
-    { session, files, bytes, isOwn: drvm?.id === drvmId },
+    { session, files: manifest.files, bytes: lengthOf(manifest), isOwn: manifest.drvm?.id === drvmId },
     options,
   );
-  await produce(
-    ({ pieces, body }) =>
-      agent.callContainer(drvmId, 'archive.write', { session, pieces }, { ...options, body }),
-    result.takesQueue === true,
-  );
+  const write = ({ pieces, body }: ArchiveBatch): Promise<unknown> =>
+    agent.callContainer(drvmId, 'archive.write', { session, pieces }, { ...options, body });
+  const unpacker = new SparseUnpacker(result.takesHoles === true);
+  await produce(async (stored) => {
+    if (stored.pieces.every(({ entry }) => entry.sparseSize === undefined)) await write(stored);
+    else for await (const batch of batchesOf(unpacker.unpack(stored))) await write(batch);
+  }, result.takesQueue === true);
   signal.throwIfAborted();
   // Not cancellable: the caller must learn whether the files were replaced.
   await agent.callContainer(drvmId, 'archive.commitImport', { session }, { timeoutMs: CALL_TIMEOUT_MS });

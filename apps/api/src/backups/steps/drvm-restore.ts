@@ -11,6 +11,7 @@ import type { ImageBackups } from './image-backups.js';
 import { restoreQueue } from './queue-restore.js';
 import { requireAllNodes, requireFit, requireRoom } from './restore-checks.js';
 import { probeStorage, type StorageProbe } from './storage-probe.js';
+import { keepPresentFiles, type StoreDrvm, type UndoBackup } from './undo-backup.js';
 
 /** The output of the step that loads the files. */
 interface Loaded {
@@ -19,6 +20,8 @@ interface Loaded {
   trouble?: string;
   /** The name of its image, if that was missing from the pool and is back. */
   image?: string;
+  /** The backup of the files that were replaced. */
+  undo?: UndoBackup['undo'];
   /** What became of the backup's jobs. */
   warnings?: string[];
 }
@@ -27,6 +30,7 @@ export async function loadBackup(
   step: BackupStep,
   catalog: BackupCatalog,
   images: ImageBackups,
+  store: StoreDrvm,
 ): Promise<StepOutcome> {
   const restic = await catalog.open(step.signal);
   const manifest = await catalog.manifest(step.backupId);
@@ -52,7 +56,9 @@ export async function loadBackup(
     return { output: { isRestored: false, image }, skipped: 'it has its files' };
   // Also before the import discards the programs of a suspended DRVM.
   await requireRoom(step, manifest, dataBytes);
-  const onProgress = isNew ? step.progress(0, 0.9) : step.progress(1 / 3, 0.9);
+  // A new DRVM, and one whose storage was lost, has no files to keep.
+  const kept = (await step.drvm()).awaitsRestore ? undefined : await keepPresentFiles(step, catalog, store);
+  const onProgress = step.progress(isNew ? 0 : 0.5, 0.9);
   const primary = await step.primary();
   let warnings: string[] = [];
   await importFiles(primary, manifest, async (write, takesQueue) => {
@@ -61,7 +67,9 @@ export async function loadBackup(
     warnings = await restoreQueue(primary, restic, manifest, { isNew, takesQueue });
   });
   await step.updateDrvm({ awaitsRestore: false, suspendedAt: null });
-  return { output: { isRestored: true, image, warnings } };
+  return {
+    output: { isRestored: true, image, undo: kept?.undo, warnings: [...(kept?.warnings ?? []), ...warnings] },
+  };
 }
 
 /** The restart installs the system's current programs over those of the backup. */

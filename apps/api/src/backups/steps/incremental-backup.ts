@@ -1,6 +1,6 @@
 /** The backup of a `linux` DRVM, which builds on its previous backup and outlasts the maintenance of its nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type ErrorCode, msg } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, msg, OpenForWriting } from '@drvs/contracts';
 import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
@@ -17,6 +17,7 @@ const MAX_OUTAGE_MS = 20 * 60_000;
 /** A container that is starting, stopping or removed refuses with these codes. So does a broken pool, so they get few attempts. */
 const REFUSALS: readonly ErrorCode[] = ['StateConflict', 'NotFound', 'OperationUnderWay'];
 const MAX_REFUSALS = 30;
+const WRITERS_TIMEOUT_MS = 30_000;
 
 export const stoppedDuringBackup = (name: string): DrvsError =>
   new DrvsError('StateConflict', msg`${name} was stopped during its backup`, {
@@ -33,7 +34,11 @@ export async function backUpChanges(
 ): Promise<Manifest | undefined> {
   const startedAt = new Date();
   const write = async (parent: Manifest | undefined): Promise<Manifest | undefined> => {
-    await using source = new ChangeExport(() => outage(step, about, startedAt), warn);
+    await using source = new ChangeExport(
+      () => outage(step, about, startedAt),
+      () => findWritten(step),
+      warn,
+    );
     await source.begin(await step.primary()).catch((error: unknown) => {
       // A node that is down from the start gets only the step's short retries, so that it does not hold up a scheduled run.
       if (!REFUSALS.includes(DrvsError.from(error).code)) throw error;
@@ -55,6 +60,28 @@ export async function backUpChanges(
   }
 }
 
+/** The inode numbers of the files that are open for writing on any node of the DRVM. Undefined if a node does not say. */
+async function findWritten(step: BackupStep): Promise<Set<string> | undefined> {
+  const { id: drvmId, dvos, slices } = await step.drvm();
+  const request = { drvmId, dvos, method: OpenForWriting.method, params: {} };
+  const options = { signal: step.signal, timeoutMs: WRITERS_TIMEOUT_MS };
+  try {
+    const lists = await Promise.all(
+      slices.map(async ({ node }) => {
+        const { result } = await (await step.agentOf(node)).call('pool.callFiles', request, options);
+        return OpenForWriting.result.parse(result).inodes;
+      }),
+    );
+    return new Set(lists.flat());
+  } catch (error) {
+    step.signal.throwIfAborted();
+    step.context.log(
+      `a node did not list its open files (${(error as Error).message}), so the next backup reads the changed files again`,
+    );
+    return undefined;
+  }
+}
+
 function outage(step: BackupStep, about: About, startedAt: Date): Reconnect {
   const deadlineMs = performance.now() + MAX_OUTAGE_MS;
   let refusals = 0;
@@ -62,7 +89,7 @@ function outage(step: BackupStep, about: About, startedAt: Date): Reconnect {
   async function waitAfter(error: unknown): Promise<void> {
     step.signal.throwIfAborted();
     // Only a new attempt of the step starts the containers of a stopped DRVM again.
-    if (step.context.kind === 'drvm.backup') throw error;
+    if (step.context.kind !== 'backup.create') throw error;
     const { name, wantedState, suspendedAt } = await step.drvm();
     if (wantedState === 'stopped' && suspendedAt === null) throw stoppedDuringBackup(name);
     const { code, texts } = DrvsError.from(error);

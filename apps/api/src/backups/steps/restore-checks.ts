@@ -5,14 +5,15 @@ import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { vmSpecOf } from '../../drvms/state/vm-spec.js';
-import type { Manifest } from '../repository/stored-backup.js';
+import { lengthOf, type Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
 
 const GIB = 2 ** 30;
 const CHECK_TIMEOUT_MS = 60_000;
 
 /** @throws DrvsError InvalidInput, InsufficientResources */
-export function requireFit({ drvm, bytes }: Manifest, target: DrvmRow): void {
+export function requireFit(manifest: Manifest, target: DrvmRow): void {
+  const [{ drvm }, bytes] = [manifest, lengthOf(manifest)];
   const kind = String(drvm!.request.dvos);
   const { filesRoot, pooledFiles } = capabilitiesOf(target.dvos);
   if (
@@ -60,16 +61,12 @@ export function requireAllNodes({ name, slices }: DrvmRow): void {
 }
 
 /** Asks the primary whether it has room. One that does not serve, or is too old to say, is no reason to refuse. */
-export async function requireRoom(
-  step: BackupStep,
-  { files, bytes }: Manifest,
-  dataBytes: number,
-): Promise<void> {
+export async function requireRoom(step: BackupStep, manifest: Manifest, dataBytes: number): Promise<void> {
   const drvm = await step.drvm();
   const { node, diskGiB } = primarySliceOf(drvm);
   const localBytes = capabilitiesOf(drvm.dvos).spreadFiles ? Math.min(dataBytes, diskGiB * GIB) : dataBytes;
   const { agent, signal } = await step.primary();
-  const params = { files, bytes, dataBytes, localBytes, node: node.name };
+  const params = { files: manifest.files, bytes: lengthOf(manifest), dataBytes, localBytes, node: node.name };
   const reply = await agent
     .callContainer(drvm.id, 'archive.checkImport', params, { signal, timeoutMs: CHECK_TIMEOUT_MS })
     .catch((error: Error) => step.context.log(`its free space is not known yet: ${error.message}`));

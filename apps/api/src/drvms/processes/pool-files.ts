@@ -5,6 +5,7 @@ import {
   DrvsError,
   HomeConversion,
   hasOfflineFiles,
+  hasTag,
   msg,
   NODE_DOWN_AFTER_MS,
   type RpcCallOptions,
@@ -12,6 +13,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { operationRepository } from '../../operations/operation.repository.js';
 import { Database } from '../../platform/database/database.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
@@ -48,11 +50,9 @@ export class PoolFiles {
     for await (const node of this.nodesOf(drvm)) {
       const call: FileCall = async (method, params, options) => {
         const agent = await this.links.direct(await this.links.reach(node.id, node.name), { waits: false });
-        const { result, body } = await agent.call(
-          'pool.callFiles',
-          { drvmId, dvos, method, params },
-          options,
-        );
+        const send = (): Promise<Reply<unknown>> =>
+          agent.call('pool.callFiles', { drvmId, dvos, method, params }, options);
+        const { result, body } = await (hasTag(method, 'keepsFiles') ? send() : this.changing(drvmId, send));
         return { result: ContainerMethods[method].result.parse(result) as never, body };
       };
       if (await call('file.stat', { path: filesRoot }).catch(() => null)) return call;
@@ -76,12 +76,10 @@ export class PoolFiles {
         const call = (method: string, params: object, options?: RpcCallOptions): Promise<unknown> =>
           agent.call('pool.callFiles', { drvmId, dvos, method, params }, options);
         await call('file.stat', { path: capabilitiesOf(dvos).filesRoot });
+        const convert = (): Promise<unknown> =>
+          call(HomeConversion.method, { number, mayRefuse: true }, { timeoutMs: CONVERSION_TIMEOUT_MS });
         return () =>
-          call(
-            HomeConversion.method,
-            { number, mayRefuse: true },
-            { timeoutMs: CONVERSION_TIMEOUT_MS },
-          ).catch((error: unknown) => {
+          this.changing(drvmId, convert).catch((error: unknown) => {
             if (DrvsError.from(error).code !== 'NotFound') throw error;
             throw new DrvsError(
               'StateConflict',
@@ -97,6 +95,19 @@ export class PoolFiles {
       }
     }
     throw failure;
+  }
+
+  /** Runs a change to the files of a stopped DRVM. It is no operation, so the backup schedule would not know of it. */
+  async changing<T>(drvmId: string, change: () => Promise<T>): Promise<T> {
+    const record = (): Promise<void> =>
+      operationRepository.outdateBackups(this.database.unrestricted, drvmId);
+    // Before, as this process may end meanwhile; and after, for a backup that has begun meanwhile.
+    await record();
+    try {
+      return await change();
+    } finally {
+      await record();
+    }
   }
 
   /** The primary's node first, whose cache of the pool is the newest. */

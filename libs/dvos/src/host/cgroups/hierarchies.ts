@@ -52,6 +52,12 @@ export class Hierarchies {
     }
   }
 
+  /** The processes in a group and below it. */
+  pidsBelow(...path: string[]): number[] {
+    const { folders } = this.tree.group(...path);
+    return [...new Set(folders.flatMap(descendantsFirst).flatMap(membersOf))];
+  }
+
   /** Removes a group and those below it, except those that have processes. */
   removeIfEmpty(...path: string[]): void {
     for (const folder of this.foldersOf(path).flatMap(descendantsFirst)) tryRemove(folder);
@@ -100,9 +106,13 @@ function tryRemove(folder: string): boolean {
   }
 }
 
+function membersOf(folder: string): number[] {
+  const lines = unlessGone(() => readFileSync(join(folder, 'cgroup.procs'), 'utf8'), '').split('\n');
+  return lines.map(Number).filter((pid) => pid > 0);
+}
+
 function killMembers(folder: string): void {
-  const pids = unlessGone(() => readFileSync(join(folder, 'cgroup.procs'), 'utf8'), '').split('\n');
-  for (const pid of pids.map(Number)) if (pid > 0) unlessGone(() => process.kill(pid, 'SIGKILL'), true);
+  for (const pid of membersOf(folder)) unlessGone(() => process.kill(pid, 'SIGKILL'), true);
 }
 
 /** An interrupted checkpoint leaves a task frozen, and in version 1 a frozen process does not die. */

@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import type { ContainerSpec, Verdict } from '@drvs/contracts';
-import { HomeConversion, type RpcContext, STILL_TRYING } from '@drvs/contracts';
+import { HomeConversion, OpenForWriting, type RpcContext, STILL_TRYING } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import { hostMounts } from '../../host/mount-table.js';
@@ -12,6 +12,7 @@ import { packagedPrograms } from '../../host/program-generations.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { OfflineFiles } from '../../supervisor/files/offline-files.js';
+import { inodesOpenForWriting } from '../../supervisor/host/backup-probe.js';
 import { HomeServer } from '../../supervisor/host/home-server.js';
 import { poolClaimOf } from '../../supervisor/host/spec.js';
 import { missingSupport } from '../../supervisor/host/support.js';
@@ -82,6 +83,8 @@ export class LinuxHost implements DvosHost {
 
   async callFiles(drvmId: string, method: string, params: unknown, context: RpcContext): Promise<unknown> {
     const folder = await this.#node.pool.pathOf(drvmId);
+    if (method === OpenForWriting.method)
+      return { inodes: await inodesOpenForWriting(this.#node.hierarchies.pidsBelow('drvms', drvmId)) };
     if (method === HomeConversion.method)
       return HomeServer.convert(this.#node.programPath('home-server.js'), folder, params);
     this.#offlineFiles ??= new OfflineFiles(this.#node.programPath('offline-files.js'));

@@ -10,6 +10,7 @@ import {
 } from '@drvs/contracts';
 import type { z } from 'zod';
 import { applicationsFolderOf, installApplication } from '../../supervisor/host/application-store.js';
+import { backupProbePath } from '../../supervisor/host/backup-probe.js';
 import { installSftpServer } from '../../supervisor/host/sftp-server.js';
 import { hostUid, poolClaimOf } from '../../supervisor/host/spec.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
@@ -79,6 +80,7 @@ const HANDLERS: Handlers = {
   },
   'home.rename': ({ homes }, { from, to }) => homes.rename(from, to),
   'home.measure': ({ homes }) => homes.measure(),
+  'home.backupProbe': async () => ({ path: await backupProbePath() }),
   'home.deletedFiles': ({ tasks, resources }) => deletedFilesOf(tasks.all, resources.sources.poolFolder),
   'home.foreignFiles': ({ tasks, resources }) =>
     foreignFilesOf(tasks.all, (uid) => hostUid(resources.spec, uid)),

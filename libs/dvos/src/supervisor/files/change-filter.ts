@@ -1,15 +1,15 @@
 /** Decides what an incremental export of /home leaves out (docs/internals/backups.md). */
 import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { type FileHandle, statfs } from 'node:fs/promises';
-import type { ExportPosition, KnownFiles } from '@drvs/contracts';
+import { statfs, utimes } from 'node:fs/promises';
+import type { ArchivePiece, ExportPosition, KnownFiles } from '@drvs/contracts';
 import { type Directory, unless } from './directory.js';
 
 const NFS_MAGIC = 0x6969;
-/** A second write within one tick of the file system's clock leaves the times as they are. */
+/** On a tmpfs, a write through a memory mapping may never update the file's times. */
+const TMPFS_MAGIC = 0x0102_1994;
+/** A second write within one tick of the file system's clock leaves the times as they are. Some take the writer's clock. */
 const TICK_MS = { fine: 100, wholeSeconds: 3_000 };
-/** Linux writes a dirty page back after about 30 seconds. */
-const MAYBE_DIRTY_MS = 120_000;
 /** 132 bits. */
 const STAMP_LENGTH = 22;
 
@@ -17,10 +17,32 @@ export class ChangeFilter {
   #stamps = new Set<string>();
   #until: string | undefined;
   #position: ExportPosition;
-  #isNfs: boolean | undefined;
 
-  constructor(position: ExportPosition) {
+  /** @param beganAtMs by the file system's clock */
+  private constructor(
+    position: ExportPosition,
+    private readonly beganAtMs: number,
+    readonly isNfs: boolean,
+  ) {
     this.#position = position;
+  }
+
+  /** @param scratch a directory in the same file system, whose times are set to read that clock */
+  static async begin(position: ExportPosition, scratch: Directory): Promise<ChangeFilter> {
+    const { type } = await statfs(scratch.inode.path);
+    // If that fails, as in a full pool, the earlier time only leaves more files without a stamp.
+    await utimes(scratch.inode.path, new Date(), new Date()).catch(() => undefined);
+    const { ctimeMs } = await scratch.inode.statNow();
+    return new ChangeFilter(position, type === TMPFS_MAGIC ? 0 : Number(ctimeMs), type === NFS_MAGIC);
+  }
+
+  /**
+   * The stamp of a file that is about to be read. A write sets the times when it begins. So a file that has not changed since
+   * the export began can only be in a write from before then, and the API looks for such writers before it reads.
+   */
+  stampBeforeReading(path: string, stats: BigIntStats): string | undefined {
+    const tickMs = stats.ctimeNs % 1_000_000_000n === 0n ? TICK_MS.wholeSeconds : TICK_MS.fine;
+    return Number(stats.ctimeMs) + tickMs <= this.beganAtMs ? stampOf(path, stats) : undefined;
   }
 
   setKnown({ stamps, until }: KnownFiles): void {
@@ -48,9 +70,11 @@ export class ChangeFilter {
   }
 
   /** Where to start reading a file. */
-  offsetOf(stamp: string | undefined): number {
+  offsetOf({ stamp, mapHash }: Pick<ArchivePiece, 'stamp' | 'mapHash'>): number {
     const { partial } = this.#position;
-    return partial !== undefined && partial.stamp === stamp ? partial.offset : 0;
+    return partial !== undefined && partial.stamp === stamp && partial.mapHash === mapHash
+      ? partial.offset
+      : 0;
   }
 
   /** Only the first piece after an interruption can continue a file. */
@@ -68,36 +92,15 @@ export class ChangeFilter {
     const stats = await parent.stat(name).catch(unless('ESTALE'));
     if (!stats?.isFile()) return null;
     const stamp = stampOf(path, stats);
-    if (stamp === undefined || !this.#stamps.has(stamp)) return null;
-    this.#isNfs ??= (await statfs(parent.inode.path)).type === NFS_MAGIC;
-    if (!this.#isNfs) return { stats, stamp };
+    if (!this.#stamps.has(stamp)) return null;
+    if (!this.isNfs) return { stats, stamp };
     const current = await statByOpening(parent, name).catch(unless('ENOENT', 'ESTALE', 'EISDIR', 'ENXIO'));
     return current && stampOf(path, current) === stamp ? { stats, stamp } : null;
   }
 }
 
-/**
- * The stamp of a file that is about to be read. A write through a memory mapping updates the file's times only if its page
- * is clean, so a recently changed file is written back first.
- */
-export async function stampBeforeReading(
-  file: FileHandle,
-  path: string,
-  stats: BigIntStats,
-): Promise<string | undefined> {
-  const stamp = stampOf(path, stats);
-  if (stamp === undefined || Date.now() - Number(stats.ctimeMs) > MAYBE_DIRTY_MS) return stamp;
-  return file.datasync().then(
-    () => stamp,
-    () => undefined,
-  );
-}
-
-/** Identifies a version of a file on every node. Undefined if the file changed too recently for its times to show the next change. */
-function stampOf(path: string, stats: BigIntStats): string | undefined {
-  const { ino, size, mtimeNs, ctimeNs, ctimeMs, mode, uid, gid } = stats;
-  const tickMs = ctimeNs % 1_000_000_000n === 0n ? TICK_MS.wholeSeconds : TICK_MS.fine;
-  if (Math.abs(Date.now() - Number(ctimeMs)) < tickMs) return undefined;
+/** Identifies a version of a file on every node. */
+function stampOf(path: string, { ino, size, mtimeNs, ctimeNs, mode, uid, gid }: BigIntStats): string {
   const version = `${ino} ${size} ${mtimeNs} ${ctimeNs} ${mode} ${uid} ${gid} ${path}`;
   return hash('sha256', version, 'base64url').slice(0, STAMP_LENGTH);
 }

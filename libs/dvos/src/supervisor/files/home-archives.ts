@@ -1,5 +1,6 @@
 /** Serves backups and restores of /home, one of each at a time. */
 
+import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError, type KnownFiles, msg, withBody } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
@@ -15,6 +16,7 @@ import type { HomeUsage } from './home-usage.js';
 import { HOME, type HomeFolder } from './lookup.js';
 import type { PoolAccess } from './pool-access.js';
 import { removeTree } from './remove-tree.js';
+import { sparseOpener } from './sparse-file.js';
 
 /** An export whose reader is silent for this long is ended: its API process has died. */
 export const IDLE_MS = 20 * 60_000;
@@ -24,25 +26,31 @@ const IMPORTS = 'import';
 /** On MooseFS, restored files need the flags that those created in /home inherit. */
 const INHERIT_FLAGS = `cd "$1" && [ ! -e "$(stat -c %m .)/.masterinfo" ] || mfscopyeattr home "state/${IMPORTS}/$2"`;
 const FREE_BLOCKS = `stat -f -c '%a %S' "$1/state"`;
+/** The quotas of MooseFS (FUSE) and CephFS count the length of a file, with its holes. */
+const QUOTAS_BY_LENGTH = [0x6573_5546, 0x00c3_6400];
 
 export class HomeArchives {
   #export: { session: string; tree: HomeExport; sequence: number; idle: NodeJS.Timeout } | null = null;
   #import: { session: string; tree: HomeImport } | null = null;
   readonly #discards = new SerialQueue();
 
+  /** @param probePath gives the program that finds the holes of a file */
   constructor(
     private readonly home: HomeFolder,
     private readonly access: PoolAccess,
     private readonly usage: HomeUsage,
+    private readonly probePath: () => Promise<string>,
   ) {}
 
   readonly methods: ArchiveMethods = {
-    'archive.beginExport': async ({ session, changesFrom }) => {
+    'archive.beginExport': async ({ session, changesFrom, takesSparse }) => {
       this.#endExport();
       await this.#finishReplacement();
+      const filter =
+        changesFrom && (await this.#withImports((imports) => ChangeFilter.begin(changesFrom, imports)));
+      const openSparse = takesSparse ? sparseOpener(this.access.shell, this.probePath) : undefined;
       const idle = setTimeout(() => this.#endExport(), IDLE_MS).unref();
-      const filter = changesFrom && new ChangeFilter(changesFrom);
-      this.#export = { session, tree: new HomeExport(this.home, filter), sequence: 0, idle };
+      this.#export = { session, tree: new HomeExport(this.home, filter, openSparse), sequence: 0, idle };
       return {
         files: 0,
         bytes: this.usage.usedBytes,
@@ -57,8 +65,7 @@ export class HomeArchives {
     },
     'archive.checkImport': ({ files, bytes, dataBytes }) =>
       checkImport(async () => {
-        // A quota counts the length of a file, with its holes.
-        requireWithinDisk(this.usage, this.usage.hasQuota ? bytes : dataBytes);
+        requireWithinDisk(this.usage, (await this.#countsHoles()) ? bytes : dataBytes);
         const { code, line } = await this.access.command(FREE_BLOCKS, this.home.folder);
         const [blocks = 0, blockBytes = 0] = line.split(' ').map(Number);
         if (code === 0) requireFreeBytes(this.access.pool, blocks * blockBytes, dataBytes, files);
@@ -67,13 +74,14 @@ export class HomeArchives {
       this.#endImport();
       await this.recover();
       await Promise.all([this.#discards.settled(), this.usage.measure()]);
+      const countsHoles = await this.#countsHoles();
       const staging = await this.#withImports(async (imports) => {
         await imports.createDirectory(session);
         return imports.enter(session, 'write');
       });
       await this.access.require('the restore cannot begin', INHERIT_FLAGS, this.home.folder, session);
-      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home) };
-      return {};
+      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home, countsHoles) };
+      return { takesHoles: true };
     },
     'archive.write': async ({ session, pieces }, { body }) => {
       await this.#importing(session, (tree) => tree.write({ pieces, body }));
@@ -103,6 +111,11 @@ export class HomeArchives {
   close(): void {
     this.#endExport();
     this.#endImport();
+  }
+
+  async #countsHoles(): Promise<boolean> {
+    if (!this.usage.hasQuota) return false;
+    return QUOTAS_BY_LENGTH.includes((await this.access.run('files', () => statfs(this.home.folder))).type);
   }
 
   async #read(session: string, sequence: number, known?: KnownFiles): Promise<Reply<'archive.read'>> {

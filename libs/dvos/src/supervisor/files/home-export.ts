@@ -19,10 +19,11 @@ import {
 } from '@drvs/contracts';
 import { mapAcls, readAcls } from './archive-acls.js';
 import { archiveGidOf, archiveUidOf, type Owners } from './archive-owners.js';
-import { type ChangeFilter, stampBeforeReading } from './change-filter.js';
+import type { ChangeFilter } from './change-filter.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { HOME, type HomeFolder } from './lookup.js';
+import type { OpenSparse } from './sparse-file.js';
 
 /** Two of them fit into a batch with their names. */
 const PIECE_BYTES = 240 * 1_024;
@@ -47,10 +48,14 @@ export class HomeExport {
 
   readonly #owners: Owners;
 
-  /** @param filter makes the export incremental */
+  /**
+   * @param filter makes the export incremental
+   * @param openSparse leaves the holes of files out
+   */
   constructor(
     home: HomeFolder,
     private readonly filter?: ChangeFilter,
+    private readonly openSparse?: OpenSparse,
   ) {
     this.#owners = home;
     this.#pieces = this.#all(home);
@@ -147,21 +152,28 @@ export class HomeExport {
     const link = this.#asLink(entry, inode.stats);
     if (link) return yield link;
     await using file = await inode.open('read');
+    // An NFS client has asked the server only now, so its earlier size may have been out of date.
+    const stats = this.filter?.isNfs ? await file.stat({ bigint: true }) : inode.stats;
+    if (stats !== inode.stats) Object.assign(entry, this.#entryOf(path, stats));
+    const sparse = await this.openSparse?.(file, stats);
+    if (sparse) Object.assign(entry, { size: sparse.size, sparseSize: entry.size });
     const version = this.filter && {
-      stamp: await stampBeforeReading(file, path, inode.stats),
+      stamp: this.filter.stampBeforeReading(path, stats),
+      inodeNumber: String(stats.ino),
+      mapHash: sparse?.mapHash,
       inode: this.#inodeOf(inode.stats),
     };
-    let offset = this.filter?.offsetOf(version?.stamp) ?? 0;
+    let offset = this.filter?.offsetOf(version!) ?? 0;
     do {
       const length = Math.min(PIECE_BYTES, entry.size - offset);
-      let bytes = await readAt(file, offset, length);
+      let bytes = await (sparse ? sparse.read(offset, length) : readAt(file, offset, length));
       // It has shrunk. After the first piece, the archive has its size already.
       if (bytes.length < length && offset === 0) entry.size = bytes.length;
       else if (bytes.length < length) bytes = Buffer.concat([bytes], length);
       yield { entry, offset, bytes, ...version };
       offset += length;
     } while (offset < entry.size);
-    if (hasChanged(inode.stats, await inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
+    if (hasChanged(stats, await inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
       this.#warn(path, 'changed while it was read, and its copy may be inconsistent');
   }
 

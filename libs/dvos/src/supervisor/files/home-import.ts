@@ -22,10 +22,12 @@ export class HomeImport {
   #bytes = 0;
   #hasHome = false;
 
+  /** @param countsHoles the DRVM's limit applies to the length of its files */
   constructor(
     private readonly staging: Directory,
     private readonly usage: HomeUsage,
-    private readonly owners: Owners = {},
+    private readonly owners: Owners,
+    private readonly countsHoles: boolean,
   ) {
     this.#stack = new DirectoryStack(staging);
   }
@@ -90,20 +92,19 @@ export class HomeImport {
     const directory = await stack.moveTo(parents, 'read');
     const stats = await directory.stat(first);
     if (!stats?.isFile()) throw malformed(entry);
-    if (this.usage.hasQuota) this.#count(Number(stats.size));
+    if (this.countsHoles) this.#count(Number(stats.size));
     await link(directory.pathOf(first), this.#stack.top.pathOf(name));
   }
 
   async #append(entry: ArchiveEntry, offset: number, bytes: Uint8Array): Promise<void> {
     const file = this.#file;
-    if (file?.entry.path !== entry.path || file.offset !== offset) throw malformed(entry);
-    // A quota counts the length of a file, with its holes.
-    if (this.usage.hasQuota) this.#count(bytes.length);
+    if (file?.entry.path !== entry.path || file.offset > offset) throw malformed(entry);
+    if (this.countsHoles) this.#count(offset + bytes.length - file.offset);
     for (const [from, to] of dataRanges(bytes)) {
-      if (!this.usage.hasQuota) this.#count(to - from);
+      if (!this.countsHoles) this.#count(to - from);
       await writeAt(file.handle, offset + from, bytes.subarray(from, to));
     }
-    file.offset += bytes.length;
+    file.offset = offset + bytes.length;
     if (file.offset < file.entry.size) return;
     await file.handle.truncate(file.offset);
     await file.handle.close();

@@ -3,6 +3,7 @@
  * A method of the file API runs with the ids of its person. Backups run as root.
  */
 
+import { dirname, join } from 'node:path';
 import {
   ContainerMethod,
   DrvsError,
@@ -34,7 +35,12 @@ const calls = new FileCalls(process.argv[5]!, () => process.exit(1));
 let limitGiB = 0;
 const access = new PoolAccess(folder, () => process.exit(1));
 const usage = new HomeUsage(access, folder, () => limitGiB);
-const archives = new HomeArchives({ folder, owner: gid, firstUid, hasSiteAccounts, calls }, access, usage);
+const archives = new HomeArchives(
+  { folder, owner: gid, firstUid, hasSiteAccounts, calls },
+  access,
+  usage,
+  async () => join(dirname(process.argv[5]!), 'drvs-backup-probe'),
+);
 const peer = peerOver(process);
 
 preventExitDeadlock();

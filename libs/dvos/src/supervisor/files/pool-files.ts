@@ -46,7 +46,7 @@ export interface PoolFilesOptions {
   linux: LinuxSpec;
   /** Ends the supervisor, when the pool's mount or the folder is gone. */
   restart?: (reason: string) => void;
-  /** Needed with personal accounts. */
+  /** Needed with personal accounts, and for backups of sparse files. */
   agent?: CallAgent;
   /** The pool's file system enforces the limit. */
   hasQuota?: boolean;
@@ -82,7 +82,9 @@ export class PoolFiles {
       agent && measureAsRoot,
     );
     this.#usage.hasQuota = hasQuota;
-    this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage);
+    const probePath = async (): Promise<string> =>
+      LinuxServices['home.backupProbe'].result.parse((await agent!('home.backupProbe', {})).result).path;
+    this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage, probePath);
     this.methods = { ...this.methodsAs(undefined), ...this.#archives.methods };
   }
 

@@ -71,6 +71,7 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-mount-pages'), [source('mount-pages.c')]);
     await compile(join(folder, 'drvs-read-as'), ['-static', '-Werror', source('read-as.c')]);
     await compile(join(folder, 'drvs-file-calls'), ['-static', source('file-calls.c')]);
+    await compile(join(folder, 'drvs-backup-probe'), ['-static', source('backup-probe.c')]);
     // CRIU loads every `.so` in this folder as a plugin.
     await compile(join(folder, 'criu-preload'), [
       '-shared',

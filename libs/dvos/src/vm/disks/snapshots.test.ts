@@ -62,6 +62,20 @@ describeWith('qemu')('The snapshot of a stopped guest with two disks', () => {
     expect(readFileSync(`${cwd}/guest1.restoring`, 'utf8')).toBe('drvs:earlier');
   }, 60_000);
 
+  test('keeps the state that its restore replaces, for the last three restores', async () => {
+    const contents = () =>
+      run('for file in *.qcow2; do qemu-img compare -q $file later && echo later || echo other; done');
+    await change('restore');
+    expect(await contents()).toBe('other\nother');
+    const [, first] = await listSnapshots([disk]);
+    await changeSnapshot(deps, { name: first, action: 'restore' });
+    expect(await contents()).toBe('later\nlater');
+    for (const _ of [1, 2]) await change('restore');
+    const names = await listSnapshots([disk]);
+    expect(names).toEqual(['one', ...Array(3).fill(expect.stringMatching(/^before-restore-/))]);
+    expect(names).not.toContain(first);
+  }, 60_000);
+
   test('does not count if only one has it, and can be made again', async () => {
     await run('qemu-img snapshot -d drvs:one guest1.disk2.qcow2');
     expect(await listSnapshots([disk])).toEqual([]);

@@ -5,6 +5,9 @@ import type { Params } from '../../driver/methods.js';
 import { DISK_FUNCTIONS, diskNames, type GuestDisk, guestStem } from './disk-set.js';
 
 const MAX_SNAPSHOTS = 8;
+/** A restore first keeps the present state under such a name, which ends with the time. These do not count against the limit. */
+const UNDO_PREFIX = 'before-restore-';
+const MAX_UNDO_SNAPSHOTS = 3;
 /** QEMU would take a name of digits for a snapshot's id. */
 const SNAPSHOT_PREFIX = 'drvs:';
 const COPY =
@@ -52,6 +55,8 @@ async function listed(guest: GuestDisk): Promise<Listed> {
 /** A snapshot that an interrupted change has left on only some disks does not count. */
 const snapshotsOf = ({ lists }: Listed): string[] =>
   (lists[0] ?? []).filter((name) => lists.every((list) => list.includes(name)));
+
+const isUndo = (name: string): boolean => new RegExp(`^${UNDO_PREFIX}\\d{8}T\\d{9}Z$`).test(name);
 
 export async function listSnapshots(disks: readonly GuestDisk[]): Promise<string[]> {
   return [...new Set((await Promise.all(disks.map(listed))).flatMap(snapshotsOf))];
@@ -119,7 +124,10 @@ export async function changeSnapshot(
     if (unbooted) throw neverBooted(unbooted.number);
     if (Buffer.byteLength(name) > 100 || name.includes('\0'))
       throw new DrvsError('InvalidInput', 'the name of a snapshot has at most 100 bytes, and no NUL');
-    if (disks.some((disk) => snapshotsOf(disk).length >= MAX_SNAPSHOTS) || (await deps.isOverLimit())) {
+    if (
+      disks.some((disk) => snapshotsOf(disk).filter((each) => !isUndo(each)).length >= MAX_SNAPSHOTS) ||
+      (await deps.isOverLimit())
+    ) {
       throw new DrvsError(
         'InsufficientResources',
         msg`a vm DRVM keeps at most ${MAX_SNAPSHOTS} snapshots, within its disk`,
@@ -137,8 +145,27 @@ export async function changeSnapshot(
     const lacking = disks.find((disk) => !holders.includes(disk));
     if (lacking) throw new DrvsError('NotFound', msg`${guestName(lacking.number)} has no snapshot ${name}`);
     await deps.powerOff();
-    for (const { run, number } of disks) await run(RESTORE, guestStem(number), SNAPSHOT_PREFIX + name);
-  } else for (const disk of disks) await remove(disk, name);
+    await restore(
+      disks.map((disk) => ({ ...disk, qmp: undefined })),
+      name,
+    );
+    return {};
+  }
+  for (const disk of disks) await remove(disk, name);
   await applyToFlash(holders, request);
   return {};
+}
+
+/** For guests that are off, so that no write falls between the snapshot of the present state and the restore. */
+async function restore(disks: readonly Listed[], name: string): Promise<void> {
+  const undo = UNDO_PREFIX + new Date().toISOString().replace(/[-:.]/g, '');
+  await applyToFlash(disks, { name: undo, action: 'create' });
+  for (const disk of disks) await create(disk, undo);
+  for (const { run, number } of disks) await run(RESTORE, guestStem(number), SNAPSHOT_PREFIX + name);
+  await applyToFlash(disks, { name, action: 'restore' });
+  const earlier = [...new Set(disks.flatMap(({ lists }) => lists.flat()))].filter(isUndo).sort();
+  for (const oldest of earlier.slice(0, 1 - MAX_UNDO_SNAPSHOTS)) {
+    for (const disk of disks) await remove(disk, oldest);
+    await applyToFlash(disks, { name: oldest, action: 'delete' });
+  }
 }

@@ -11,7 +11,10 @@ const CHUNK_LENGTH = 64 * 1_024;
 
 const IndexEntry = z.object({
   path: z.string(),
+  /** In its volume. */
   size: z.int().min(0),
+  /** The length of a file with holes. */
+  sparseSize: z.int().min(0).optional(),
   /** Identifies this version. Without it, the next backup reads the file again. */
   stamp: z.string().optional(),
   volume: z.string(),

@@ -18,7 +18,8 @@ import { PreviousFiles } from './previous-files.js';
 import { originTags, volumesToCompact } from './volume-policy.js';
 import { LayerWriter, storedBytesOf, VolumeReader } from './volumes.js';
 
-export type Change = Piece & Pick<ArchivePiece, 'stamp' | 'isUnchanged' | 'inode'>;
+export type Change = Piece &
+  Pick<ArchivePiece, 'stamp' | 'inodeNumber' | 'mapHash' | 'isUnchanged' | 'inode'>;
 
 export interface ChangeSource {
   readonly estimatedBytes: number;
@@ -29,15 +30,17 @@ export interface ChangeSource {
   changes(previous: PreviousFiles): AsyncIterable<Change>;
 }
 
-/** @throws UnreadableSnapshot when the repository has lost a part of `parent` */
+/** @throws UnreadableSnapshot when the repository has lost a part of `newest`, the DRVM's previous backup */
 export async function writeChanges(
   restic: Restic,
   about: About,
-  parent: Manifest | undefined,
+  newest: Manifest | undefined,
   source: ChangeSource,
   onProgress: OnProgress,
 ): Promise<Manifest> {
   const createdAt = new Date().toISOString();
+  // Any copy in a backup that did not check for writers may be stale.
+  const parent = newest?.incremental?.checksWriters ? newest : undefined;
   const inherited = parent ? volumesOf(parent) : [];
   const treeBytes = Math.max(source.estimatedBytes, parent?.bytes ?? 0, 1);
   await using index = new IndexWriter(restic, [...backupTags(about), ...originTags(about)]);
@@ -53,6 +56,7 @@ export async function writeChanges(
     jobs += each.jobs;
   }
   const totals = { files: 0, bytes: 0 };
+  let holeBytes = 0;
   const usedBytes = new Map<string, number>();
   for await (const change of source.changes(previous)) {
     await onProgress((totals.bytes + change.offset) / treeBytes);
@@ -62,6 +66,7 @@ export async function writeChanges(
     usedBytes.set(entry.volume, (usedBytes.get(entry.volume) ?? 0) + storedBytesOf(entry));
     totals.files++;
     totals.bytes += entry.size;
+    holeBytes += (entry.sparseSize ?? entry.size) - entry.size;
   }
 
   const shared = inherited.filter(({ name }) => usedBytes.has(name));
@@ -71,8 +76,9 @@ export async function writeChanges(
     usedBytes: usedBytes.get(each.name) ?? 0,
   }));
   const round = (parent?.incremental?.round ?? 0) + Number(about.isScheduled);
-  const incremental = { volumes, round, jobs, readBytes: source.readBytes };
-  return writeManifest(restic, { format: 2, ...about, ...totals, createdAt, snapshot, incremental });
+  const incremental = { volumes, round, jobs, readBytes: source.readBytes, checksWriters: true };
+  const format = holeBytes > 0 ? { format: 3 as const, holeBytes } : { format: 2 as const };
+  return writeManifest(restic, { ...format, ...about, ...totals, createdAt, snapshot, incremental });
 }
 
 interface Parts {
@@ -87,13 +93,13 @@ async function store(
   change: Change,
   { layer, previous, reader, compacted }: Parts,
 ): Promise<IndexEntry | undefined> {
-  const { path, size, kind } = change.entry;
+  const { path, size, sparseSize, kind } = change.entry;
   const stamp = kind === 'file' ? change.stamp : stampOfHeader(change);
   const known = kind !== 'file' || change.isUnchanged ? previous.find(stamp) : undefined;
   if (known?.path !== path) {
     if (change.isUnchanged) throw new Error(`the previous backup lacks the unchanged file /${path}`);
     const place = await layer.write(change);
-    return isLastPiece(change) ? { path, size, stamp, ...place } : undefined;
+    return isLastPiece(change) ? { path, size, sparseSize, stamp, ...place } : undefined;
   }
   if (!compacted.has(known.volume)) return known;
   const copy = { ...known };
