@@ -16,7 +16,7 @@ const setPassword = async (link) =>
 
 async function enrol(admin, name, roster, more = {}) {
   const report = (
-    await admin.post('/courses', { name, template: 'c', file: base64(roster), ...more })
+    await admin.post('/courses', { name, template: 'c', file: base64(roster), absent: 'keep', ...more })
   ).expect(200);
   const open = { state: { in: ['queued', 'running'] } };
   await until(

@@ -53,8 +53,8 @@ async function create(name: string, file: string, more = {}) {
   return report;
 }
 
-async function sync(name: string, file: string) {
-  const report = (await teacher.post(`/courses/${name}/sync`, { file })).expect(200);
+async function sync(name: string, file: string, more = {}) {
+  const report = (await teacher.post(`/courses/${name}/sync`, { file, ...more })).expect(200);
   await settled();
   return report;
 }
@@ -164,7 +164,7 @@ describe('a roster', () => {
 
   test('adds and reports when it is repeated, and deletes nothing', async () => {
     await create('again', people('a1', 'a2'));
-    const repeated = await create('again', people('a2', 'a3'));
+    const repeated = await create('again', people('a2', 'a3'), { absent: 'keep' });
     expect(outcomes(repeated)).toEqual(['a2 exists again-a2', 'a3 added again-a3']);
     expect(repeated).toMatchObject({
       absent: ['a1'],
@@ -240,16 +240,49 @@ describe('a roster', () => {
     expect(refused.body).toMatchObject({ field: 'file', hint: 'One import takes 1 to 2000 rows.' });
   });
 
-  test('gives a team one DRVM, and a person who changes teams both', async () => {
+  test('gives a team one DRVM, and a person who changes teams only the new one', async () => {
     const made = await create('lab', csv('username,Grupos', 't1,Ñandú', 't2,ñandú', 't3,火', 't4,'), {
       perTeam: true,
     });
     expect(made.rows.map(({ drvm }) => drvm)).toEqual(['lab-nandu', 'lab-nandu', 'lab-team', 'lab-t4']);
     expect([await seenBy('t2'), await seenBy('t3')]).toEqual([['lab-nandu'], ['lab-team']]);
-    const moved = await sync('lab', csv('username,team', 't2,火', 't5,Ñandú'));
-    expect(moved.notices).toEqual(['line 2: t2 joins 火, and keeps access to lab-nandu']);
-    expect([await seenBy('t2'), await seenBy('t5')]).toEqual([['lab-nandu', 'lab-team'], ['lab-nandu']]);
-    expect(moved.course.drvms).toBe(3);
+    const roster = ['username,team', 't1,火', 't2,Ñandú', 't3,火', 't4,火', 't5,Ñandú'];
+    const moved = await sync('lab', csv(...roster));
+    expect(moved.notices).toEqual([
+      'line 5: t4 joins 火, and keeps their own DRVM lab-t4',
+      'line 2: t1 is not in the team Ñandú, and loses access to lab-nandu',
+    ]);
+    const seen = (...names) => Promise.all(names.map(seenBy));
+    expect(await seen('t1', 't4', 't5')).toEqual([['lab-team'], ['lab-t4', 'lab-team'], ['lab-nandu']]);
+    expect((await teacher.get('/drvms/lab-nandu/shares')).expect(200).owner).toMatch(/^t[25]$/);
+
+    // Release 0.5.0 left such a share behind.
+    (await teacher.send('PUT', '/drvms/lab-nandu/shares/t3', { access: 'manage' })).expect(200);
+    const again = await sync('lab', csv(...roster.with(4, 't4,').map((row) => row.replace('Ñandú', 'Rhea'))));
+    expect(await seen('t2', 't3', 't4')).toEqual([['lab-nandu'], ['lab-team'], ['lab-t4']]);
+    expect([again.course.drvms, (await members('lab'))[1].team]).toEqual([3, 'Rhea']);
+  });
+
+  test('that lacks students changes nothing until it is told to remove or keep them', async () => {
+    const HEAD = 'username,team,role';
+    await create('drop', csv(HEAD, 'd1,A,', 'd2,A,', 'd3,,', 'd4,,', 'd0,,teacher'), { perTeam: true });
+    const rows = [HEAD, 'd2,A,', 'd4,,no such role', 'd5,A,'];
+    const refusal = (await teacher.post('/courses/drop/sync', { file: csv(...rows) })).expect(409);
+    expect(refusal).toMatchObject({ field: 'absent', details: { absent: ['d1', 'd3'] } });
+    const doubtful = { file: csv(...rows, 'd 3,,'), absent: 'remove' };
+    expect((await teacher.post('/courses/drop/sync', doubtful)).expect(400).detail).toContain('line 5');
+    expect(await members('drop')).toHaveLength(4);
+
+    await sync('drop', csv(...rows), { absent: 'remove' });
+    expect((await teacher.get('/groups/drop')).expect(200).members).toEqual(['d2', 'd4', 'd5']);
+    expect(await Promise.all(['d1', 'd3', 'd4', 'd0'].map(seenBy))).toEqual([
+      [],
+      [],
+      ['drop-d4'],
+      ['drop-a', 'drop-d3', 'drop-d4'],
+    ]);
+    await sync('drop', csv(...rows, 'd3,,'));
+    expect((await teacher.get('/drvms/drop-d3/shares')).expect(200).owner).toBe('d3');
   });
 
   test('does not use up a personal quota', async () => {
@@ -352,7 +385,7 @@ describe('a hand-out', () => {
     expect(await textsOf('tp-h2')).toEqual({ 'main.c': 'v3', 'doc/empty': '' });
 
     await setQuota({ quotaCpuMilli: null });
-    await sync('tp', people('h3'));
+    await sync('tp', people('h3'), { absent: 'keep' });
     await delivered('tp', (await teacher.get('/courses/tp/hand-outs')).expect(200).items[0].id);
     expect(await textsOf('tp-h3')).toEqual(await textsOf('tp-h2'));
   });
@@ -503,6 +536,79 @@ describe('feedback', () => {
   });
 });
 
+describe("a team's assignment", () => {
+  const TP = '/courses/crews/assignments/tp';
+  const inHours = (hours) => new Date(Date.now() + hours * 3_600_000);
+  const submissions = async () => (await teacher.get(`${TP}/submissions`)).expect(200).items;
+  async function reachDeadline() {
+    await db().assignment.updateMany({ where: { path: '/home/crews' }, data: { dueAt: new Date() } });
+    await until('the copies are taken', async () =>
+      (await submissions()).every(({ isPending }) => !isPending),
+    );
+  }
+
+  beforeAll(async () => {
+    await create('crews', csv('username,team', 'g1,A', 'g2,A', 'g3,B'), { perTeam: true });
+    (
+      await teacher.post('/courses/crews/assignments', { name: 'tp', path: '/home/crews', dueAt: inHours(1) })
+    ).expect(201);
+    await reachDeadline();
+    for (const mark of ['6', '7'])
+      (
+        await teacher.send('PUT', `${TP}/feedback/g1`, { files: [{ path: 'mark', content: btoa(mark) }] })
+      ).expect(200);
+  }, 60_000);
+
+  test('keeps its marked copy when the deadline moves for everybody', async () => {
+    for (const team of 'ab') files.of(await idOf(`crews-${team}`)).set('/home/crews/late', Buffer.from('x'));
+    (await teacher.send('PUT', `${TP}/deadline`, { dueAt: inHours(2) })).expect(200);
+    expect((await submissions()).map(({ isPending }) => isPending)).toEqual([false, true]);
+    await reachDeadline();
+    expect((await submissions()).map(({ copy }) => copy.files)).toEqual([0, 1]);
+    (await teacher.send('PUT', `${TP}/deadline`, { user: 'g1', dueAt: inHours(2) })).expect(200);
+    expect((await submissions())[0].isPending).toBe(true);
+  }, 60_000);
+
+  test('has returned files that only its authors get, also after they have changed teams', async () => {
+    await sync('crews', csv('username,team', 'g1,B', 'g3,B', 'g4,A'), { absent: 'remove' });
+    const [{ assignmentId, feedback }] = (await (await clientOf('g1')).get('/receipts')).expect(200).items;
+    expect(feedback).toMatchObject({ files: [], attachments: ['mark'] });
+    const download = async (name) =>
+      fetch(`${site.api.url}/api/v1/receipts/${assignmentId}/attachments`, {
+        headers: { authorization: `Bearer ${(await clientOf(name)).token}` },
+      });
+    const archive = unzipSync(new Uint8Array(await (await download('g1')).arrayBuffer()));
+    expect(String(Buffer.from(archive['crews-tp-feedback/mark']))).toBe('7');
+    expect([(await download('g3')).status, (await download('g4')).status]).toEqual([404, 404]);
+    expect([...files.of(await idOf('crews-a')).keys()]).toEqual(['/home/crews/late']);
+    expect((await submissions())[0].users).toEqual(expect.arrayContaining(['g1', 'g2']));
+  });
+});
+
+test("a student sees no classmate's name in groups, shares or events", async () => {
+  (await teacher.post('/users', { name: 'v3@uni.example', role: 'member', withoutPassword: true })).expect(
+    201,
+  );
+  await create(
+    'veil',
+    csv('email,role', 'v1@uni.example,', 'v2@uni.example,', 'v3@uni.example,', 'v0@uni.example,teacher'),
+  );
+  (await teacher.post('/drvms', { name: 'datasets', ...SMALL, onDemand: true })).expect(202);
+  await settled();
+  for (const grantee of ['group:veil', 'v2@uni.example'])
+    (await teacher.send('PUT', `/drvms/datasets/shares/${grantee}`, { access: 'view' })).expect(200);
+  const read = async (name, paths) => {
+    const client = await clientOf(`${name}@uni.example`);
+    const bodies = await Promise.all(paths.map(async (path) => (await client.get(path)).expect(200)));
+    return [...new Set(JSON.stringify(bodies).match(/v\d(?=@)/g))];
+  };
+  const groups = ['/groups', '/groups/veil'];
+  expect(
+    await read('v1', [...groups, '/drvms/datasets/shares', '/events', '/operations', '/drvms', '/home']),
+  ).toEqual(['v1']);
+  expect([await read('v3', groups), await read('v0', groups)]).toEqual([['v3'], ['v1', 'v2', 'v3']]);
+});
+
 describe('a course quota', () => {
   test('lets a member create and manage own courses up to it, and gives no other right', async () => {
     await create('theirs', people('owner', 'pupil'));
@@ -530,6 +636,14 @@ describe('a course quota', () => {
       expect(refused.body.code).toMatch(/NotAllowed|AlreadyExists|NotFound/);
     expect(await seenBy('owner')).not.toContain('theirs-pupil');
     (await owner.post('/courses/hers/end')).expect(200);
+  });
+
+  test('does not let its teacher lock herself out, and is freed when an administrator removes her', async () => {
+    const owner = await clientOf('owner');
+    (await owner.delete('/courses/hers/members/owner')).expect(409);
+    (await owner.send('PUT', '/courses/hers/staff/owner', { role: 'assistant' })).expect(409);
+    (await teacher.delete('/courses/hers/members/owner')).expect(204);
+    expect((await owner.get('/course-quotas')).expect(200).items).toMatchObject([{ used: 0 }]);
   });
 });
 
@@ -623,7 +737,7 @@ test('every route and field of a course refuses members and other departments, a
   }
   expect((await outsider.get('/courses')).expect(200).items).toEqual([]);
 
-  await sync('closed', csv('username,role', 'prof,Profesora', 'aide,Ayudante'));
+  await sync('closed', csv('username,role', 'prof,Profesora', 'aide,Ayudante'), { absent: 'keep' });
   await create('beside', csv('username,role', 'peer,Teacher'));
   const staff = await Promise.all(['aide', 'prof', 'peer'].map(clientOf));
   for (const { name, isRead, send } of calls) {

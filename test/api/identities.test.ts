@@ -290,7 +290,7 @@ describe('feedback', () => {
     for (const team of 'ab') (await give('teams', 'marked', team, team)).expect(200);
     for (const name of ['copied', 'reopened']) await reachDeadline('teams', name);
 
-    await enrol('teams', 'username,team\ndos,B\nlate,B', { perTeam: true });
+    await enrol('teams', 'username,team\ndos,B\nlate,B', { perTeam: true, absent: 'keep' });
     expect(await marksOf('late')).toEqual([]);
     expect((await give('teams', 'copied', 'late', '0')).body.detail).toBe(
       'late joined the team after the deadline of copied',
@@ -312,7 +312,7 @@ describe('feedback', () => {
     await assign('again', 'r1');
     (await give('again', 'r1', 'reused', '4')).expect(200);
     (await physics.delete('/users/reused')).expect(204);
-    await enrol('again', 'username,team\nreused,A', { perTeam: true });
+    await enrol('again', 'username,team\nreused,A', { perTeam: true, absent: 'keep' });
     expect([await marksOf('first'), await marksOf('reused')]).toEqual([['r1 4'], []]);
   });
 });

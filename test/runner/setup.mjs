@@ -92,7 +92,7 @@ registerHooks({
         : sourceOfLibrary(specifier);
       if (url !== null) return { url, format: 'module', shortCircuit: true };
     }
-    return next(specifier, context);
+    return next(specifier.replace(/^@\//, portal), context);
   },
   load(url, context, next) {
     const source = isSource(url) ? sourceModule(url) : assetModule(url);

@@ -1,7 +1,7 @@
 // A change of identity ends the sessions of the former one.
 import { expect, jest, test } from '@jest/globals';
 import { addPerson, begin, rest, run, SLOW_MS, stack } from '../interactive/site.js';
-import { drvs, ended, start } from './lab.js';
+import { drvs, ended, start, untilJob } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -38,6 +38,18 @@ export function retirementTests() {
     await drvs('account retire lab elsa');
     expect((await shell.ended).code).not.toBe(0);
     expect((await stack.list('drvms/lab/processes')).map(({ pid }) => pid)).not.toContain(console.pid);
+  });
+
+  test('a removed user loses their login with what it runs, and their waiting job stays in the queue', async () => {
+    await addMember('ines');
+    await run(`ssh lab@drvs 'nohup sleep 600 >/dev/null 2>&1 & sbatch --hold --wrap true'`, 'ines');
+    const login = (await stack.list('drvms/lab/processes')).find(({ command }) => command === 'login (ines)');
+    const { id } = (await stack.list('drvms/lab/jobs')).find(({ user }) => user === 'ines');
+    await drvs('user remove ines --yes');
+    await ended(login.pid);
+    await drvs(`job release lab ${id}`);
+    await untilJob(id, { state: 'PENDING', reason: 'InvalidAccount' });
+    await drvs(`job cancel lab ${id}`);
   });
 }
 

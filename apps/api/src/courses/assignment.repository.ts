@@ -8,8 +8,13 @@ export const assignmentRepository = {
   create: (tx: Transaction, data: Prisma.AssignmentCreateManyInput): Promise<Assignment> =>
     tx.assignment.create({ data }),
 
-  setDeadline: (tx: Transaction, id: string, dueAt: Date): Promise<unknown> =>
-    tx.assignment.update({ where: { id }, data: { dueAt } }),
+  /** A final copy that has got feedback keeps its deadline, so that no later copy replaces it. */
+  async setDeadline(tx: Transaction, id: string, dueAt: Date): Promise<void> {
+    await tx.$executeRaw`UPDATE submission u SET kept_due_at = u.taken_for FROM assignment a
+      WHERE a.id = ${id}::uuid AND u.assignment_id = a.id AND u.taken_for >= greatest(a.due_at, u.extended_to)
+        AND u.feedback ->> 'at' >= u.result ->> 'at'`;
+    await tx.assignment.update({ where: { id }, data: { dueAt } });
+  },
 
   remove: (tx: Transaction, id: string): Promise<unknown> => tx.assignment.deleteMany({ where: { id } }),
 

@@ -66,7 +66,7 @@ export class AssignmentsService {
     });
   }
 
-  /** A copy that was taken stays until the new deadline replaces it. */
+  /** A copy that was taken stays until the new deadline replaces it. One with feedback is replaced only if its person is named. */
   async extend(
     actor: Actor,
     reference: string,
@@ -84,7 +84,7 @@ export class AssignmentsService {
           msg`an extension cannot end before ${assignment.dueAt.toISOString()}`,
           { field: 'dueAt' },
         );
-      return assignmentRepository.putSubmission(tx, assignment.id, seat.id, { extendedTo });
+      return assignmentRepository.putSubmission(tx, assignment.id, seat.id, { extendedTo, keptDueAt: null });
     });
   }
 
@@ -148,8 +148,9 @@ export class AssignmentsService {
     });
     const bySeat = new Map(rows.map((row) => [row.seatId, row]));
     return (await submissionSeats(tx, course, assignment)).map((seat) => {
-      const { extendedTo, takenFor, result = null, feedback } = bySeat.get(seat.id) ?? {};
-      const dueAt = extendedTo && extendedTo > assignment.dueAt ? extendedTo : assignment.dueAt;
+      const { extendedTo, keptDueAt, takenFor, result = null, feedback } = bySeat.get(seat.id) ?? {};
+      const dueAt =
+        keptDueAt ?? (extendedTo && extendedTo > assignment.dueAt ? extendedTo : assignment.dueAt);
       const isPending = seat.drvmId !== null && !(takenFor && takenFor >= dueAt);
       const users = seat.people.map(({ user }) => user);
       return {

@@ -82,7 +82,6 @@ export class CollectionService {
       const root = `${name}/${folder}`;
       await archive.add(folderEntry(root));
       const work = new WorkFolder(path, handedOut, maxEntries);
-      if (drvmId === null) work.problems.push('there is no DRVM');
       const add = (entry: ZipEntry) => archive.add({ ...entry, name: `${root}/${entry.name}` });
       try {
         if (drvmId !== null) await this.visits.visit(drvmId, archive.signal, (call) => copy(work, call, add));
@@ -90,7 +89,7 @@ export class CollectionService {
         archive.signal.throwIfAborted();
         work.fail(error);
       }
-      results.set(seatId, work.result());
+      results.set(seatId, work.result(drvmId === null ? 'there is no DRVM' : undefined));
     });
     await courseRepository.setCollections(unrestricted, results);
     await archive.add(reportEntry(name, seats, (seat) => results.get(seat.id)!));

@@ -10,10 +10,10 @@ import { CurrentActor } from '../platform/access/current-actor.js';
 import { OCTET_STREAM } from '../platform/http/binary-body.js';
 import { ParsedQuery } from '../platform/http/zod.pipe.js';
 import { Endpoint, listResponse, RestController } from '../platform/openapi/endpoint.js';
+import { sendArchive, ZIP } from './archive-response.js';
 import { CollectionService } from './collection.service.js';
 import { type HandOutRequest, HandOutsService } from './hand-outs.service.js';
 
-const ZIP = 'application/zip';
 /** The files, and their list. */
 const MAX_BODY_BYTES = MAX_HAND_OUT_BYTES + 1_048_576;
 const Folder = z.object({ path: Path });
@@ -92,12 +92,7 @@ export class CourseFilesController {
     @ParsedQuery(Folder) { path }: z.infer<typeof Folder>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
-    const { name, stream } = await this.collection.collect(actor, course, path);
-    await reply
-      .header('content-type', ZIP)
-      .header('content-disposition', `attachment; filename="${name}.zip"`)
-      .header('cache-control', 'no-store')
-      .send(stream);
+    await sendArchive(reply, await this.collection.collect(actor, course, path));
   }
 }
 

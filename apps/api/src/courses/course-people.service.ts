@@ -1,17 +1,13 @@
 import { CourseStaffView, DrvsError, msg, StaffRole } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { drvmRepository } from '../drvms/state/drvm.repository.js';
-import { shareRepository } from '../drvms/state/share.repository.js';
-import { leaveGroup } from '../identity/groups/groups.service.js';
 import { findUsersOf } from '../identity/users/department-users.js';
-import { requireNotQuarantined } from '../operations/quarantine-guard.js';
 import type { Actor } from '../platform/access/actor.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { type CourseRow, courseRepository } from './course.repository.js';
-import { drvmIdsOf } from './course-leases.js';
+import { removePeople } from './course-access.js';
 import { CoursesService } from './courses.service.js';
-import { isStudent } from './roster-plan.js';
+import { isOwner, isStudent } from './roster-plan.js';
 
 /** A course's staff, and the removal of its people. */
 @Injectable()
@@ -42,6 +38,7 @@ export class CoursePeopleService {
     await this.#change(actor, course, user, 'course.staff', { role }, async (tx, userId) => {
       if ((await tx.courseMember.count({ where: { courseId: course.id, userId } })) > 0)
         throw isStudent(user);
+      if (role !== 'teacher') await releaseOwner(tx, actor, course.id, userId, user);
       await courseRepository.putStaff(tx, course.id, userId, role);
     });
     return this.staff(actor, course.id);
@@ -57,19 +54,8 @@ export class CoursePeopleService {
         throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${user}`, {
           hint: msg`See \`drvs course show ${course.name}\`.`,
         });
-      await courseRepository.removePerson(tx, course.id, userId);
-      if (course.groupId) await leaveGroup(tx, course.groupId, userId);
-      const reached = {
-        id: { in: await drvmIdsOf(tx, course) },
-        OR: [{ ownerId: userId }, { shares: { some: { userId } } }],
-      };
-      for (const { id: drvmId, ownerId } of await tx.drvm.findMany({ where: reached })) {
-        await requireNotQuarantined(tx, drvmId);
-        await shareRepository.remove(tx, { drvmId, userId });
-        const heir = await tx.courseMember.findFirst({ where: { seat: { drvmId } } });
-        if (ownerId === userId) await drvmRepository.passOn(tx, drvmId, heir?.userId ?? null);
-        await drvmRepository.revise(tx, drvmId);
-      }
+      await releaseOwner(tx, actor, course.id, userId, user);
+      await removePeople(tx, course, [userId]);
     });
   }
 
@@ -92,4 +78,17 @@ export class CoursePeopleService {
       }),
     );
   }
+}
+
+/** A course whose creator stops teaching it passes to the administrators, and no longer uses that quota. @throws DrvsError */
+async function releaseOwner(
+  tx: Transaction,
+  actor: Actor,
+  id: string,
+  userId: string,
+  name: string,
+): Promise<void> {
+  if ((await tx.course.count({ where: { id, ownerId: userId } })) === 0) return;
+  if (actor.role === 'member') throw isOwner(name);
+  await courseRepository.revise(tx, id, { ownerId: null });
 }

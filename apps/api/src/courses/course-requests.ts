@@ -32,7 +32,13 @@ export const CourseSync = z.strictObject({
     .default('links')
     .describe('How people who have neither a password nor a valid link are invited'),
   language: NewLink.shape.language,
-  dryRun: z.boolean().default(false).describe('Only show what would be added'),
+  absent: z
+    .enum(['remove', 'keep'])
+    .optional()
+    .describe(
+      'What happens to the students whom the file lacks: `remove` or `keep`. Required if there are any',
+    ),
+  dryRun: z.boolean().default(false).describe('Only show what would change'),
 });
 export type CourseSync = z.infer<typeof CourseSync>;
 
@@ -125,7 +131,13 @@ export const NewAssignment = z.strictObject({
 export type NewAssignment = z.infer<typeof NewAssignment>;
 
 export const AssignmentExtension = Due.extend({
-  user: z.string().max(100).optional().describe('Only for this person and their team'),
+  user: z
+    .string()
+    .max(100)
+    .optional()
+    .describe(
+      'Only for this person and their team, also if their copy has feedback. Without it, such copies keep their deadline',
+    ),
 });
 export type AssignmentExtension = z.infer<typeof AssignmentExtension>;
 

@@ -131,7 +131,7 @@ export const courseRepository = {
     SELECT id, ${courseId}::uuid, team, "drvmName", "drvmId"
     FROM json_to_recordset(${JSON.stringify(seats, ['id', 'team', 'drvmName', 'drvmId'])}::json)
       AS seat (id uuid, team text, "drvmName" text, "drvmId" uuid)
-    ON CONFLICT (id) DO UPDATE SET drvm_name = excluded.drvm_name, drvm_id = excluded.drvm_id`,
+    ON CONFLICT (id) DO UPDATE SET team = excluded.team, drvm_name = excluded.drvm_name, drvm_id = excluded.drvm_id`,
 
   setCollections: (
     tx: Transaction,
@@ -147,22 +147,32 @@ export const courseRepository = {
       update: { role },
     }),
 
-  async removePerson(tx: Transaction, courseId: string, userId: string): Promise<void> {
-    await tx.courseSeat.updateMany({
-      where: { courseId, team: null, members: { some: { userId } } },
-      data: { removedUserId: userId },
-    });
-    await tx.courseStaff.deleteMany({ where: { courseId, userId } });
-    await tx.courseMember.deleteMany({ where: { courseId, userId } });
+  async removePeople(tx: Transaction, courseId: string, userIds: readonly string[]): Promise<void> {
+    await reserveOwnSeats(tx, courseId, userIds);
+    const where = { courseId, userId: { in: [...userIds] } };
+    await tx.courseStaff.deleteMany({ where });
+    await tx.courseMember.deleteMany({ where });
   },
 
-  putMembers: (
+  async putMembers(
     tx: Transaction,
     courseId: string,
     members: readonly { userId: string; seatId: string }[],
-  ): Promise<unknown> => tx.$executeRaw`
-    INSERT INTO course_member (course_id, user_id, seat_id)
-    SELECT ${courseId}::uuid, "userId", "seatId"
-    FROM json_to_recordset(${JSON.stringify(members)}::json) AS member ("userId" uuid, "seatId" uuid)
-    ON CONFLICT (course_id, user_id) DO UPDATE SET seat_id = excluded.seat_id`,
+  ): Promise<void> {
+    await reserveOwnSeats(
+      tx,
+      courseId,
+      members.map(({ userId }) => userId),
+    );
+    await tx.$executeRaw`
+      INSERT INTO course_member (course_id, user_id, seat_id)
+      SELECT ${courseId}::uuid, "userId", "seatId"
+      FROM json_to_recordset(${JSON.stringify(members)}::json) AS member ("userId" uuid, "seatId" uuid)
+      ON CONFLICT (course_id, user_id) DO UPDATE SET seat_id = excluded.seat_id`;
+  },
 };
+
+/** Before people leave seats of their own, so that a later roster gives them the same ones back. */
+const reserveOwnSeats = (tx: Transaction, courseId: string, userIds: readonly string[]): Promise<unknown> =>
+  tx.$executeRaw`UPDATE course_seat s SET removed_user_id = m.user_id FROM course_member m
+    WHERE m.seat_id = s.id AND s.team IS NULL AND m.course_id = ${courseId}::uuid AND m.user_id = ANY(${userIds}::uuid[])`;

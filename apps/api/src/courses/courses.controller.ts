@@ -27,7 +27,7 @@ import { EnrolmentService } from './enrolment.service.js';
 const CONFLICTS = ['StateConflict', 'OperationUnderWay'] as const;
 const IMPORT = {
   description:
-    'A row that is refused does not stop the others. Nothing is deleted, and a repeat finishes an import that was cut off.',
+    'A row that is refused does not stop the others. If the file lacks students of the course, nothing changes until `absent` is given. No file is deleted, and a repeat finishes an import that was cut off.',
   response: CourseImportView,
   problems: [...CONFLICTS, 'AlreadyExists', 'NotFound'],
   idempotent: true,
@@ -91,7 +91,7 @@ export class CoursesController {
   }
 
   @Post(':course/sync')
-  @Endpoint({ summary: 'Add the new people of a roster to a course', ...IMPORT })
+  @Endpoint({ summary: "Update a course's people and teams from a roster", ...IMPORT })
   sync(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,

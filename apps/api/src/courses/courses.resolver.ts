@@ -88,7 +88,9 @@ export class CoursesResolver {
     return this.enrolment.create(actor, NewCourse.parse(withoutNulls(input)), portalUrlOf(session.request));
   }
 
-  @Mutation(() => CourseImport, { description: 'Adds the new people of a roster, and deletes nothing' })
+  @Mutation(() => CourseImport, {
+    description: "Updates a course's people and teams from a roster, and deletes no file",
+  })
   syncCourse(
     @Changer() actor: Actor,
     @IdArg('course') course: string,

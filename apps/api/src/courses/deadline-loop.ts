@@ -76,7 +76,7 @@ export class DeadlineLoop extends RecurringService {
       SELECT a.id::text AS "assignmentId", s.id::text AS "seatId", a.course_id::text AS "courseId", d.id::text AS "drvmId",
         a.path, due AS "dueAt", d.wanted_state = 'stopped' AND d.dvos <> ALL(${OFFLINE_KINDS}) AS "needsContainer"
       FROM assignment a JOIN course_seat s USING (course_id) JOIN drvm d ON d.id = s.drvm_id
-        LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id, greatest(a.due_at, u.extended_to) AS due
+        LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id, coalesce(u.kept_due_at, greatest(a.due_at, u.extended_to)) AS due
       WHERE due <= now() AND coalesce(u.taken_for < due, true) AND coalesce(u.retry_at <= now(), true)
       ORDER BY u.retry_at NULLS FIRST, d.wanted_state = 'stopped' LIMIT 200`;
   }

@@ -1,7 +1,7 @@
 /**
  * Imports a roster into a course, in three steps that each commit:
  *
- *     1. people, group and seats   2. DRVMs in batches, each then attached to its seats   3. invitations
+ *     1. people, seats and access  2. DRVMs in batches, each then attached to its seats   3. invitations
  *
  * The plan is made from what exists, so an import that was cut off anywhere is finished by repeating it.
  */
@@ -38,6 +38,7 @@ import {
   requireNotOver,
   WITH_NAMES,
 } from './course.repository.js';
+import { grantAccess, removePeople, withdrawAccess } from './course-access.js';
 import { addLeases } from './course-leases.js';
 import {
   asAdministrator,
@@ -52,6 +53,7 @@ import { type CourseTerms, drvmRequestOf, requireSameTerms, termsOf } from './co
 import { CoursesService } from './courses.service.js';
 import { handOutRepository } from './hand-out.repository.js';
 import { countAtOnce, roomFor } from './room.js';
+import { requireDecision } from './roster-changes.js';
 import {
   type CourseState,
   type PlannedRow,
@@ -116,7 +118,7 @@ export class EnrolmentService {
     actor: Actor,
     teacher: Teacher | null,
     { tenantId, name }: Pick<CourseRow, 'tenantId' | 'name'>,
-    { file, columns, invite, language, dryRun }: CourseSync,
+    { file, columns, invite, language, dryRun, absent }: CourseSync,
     origin: string,
     termsFor: (course: CourseRow | null) => Promise<CourseTerms>,
   ): Promise<CourseImportView> {
@@ -132,7 +134,8 @@ export class EnrolmentService {
       const plan = await this.#plan(actor, teacher, course, terms, { file, columns });
       let invitations: CourseImportView['invitations'] = { items: [], csv: null, withheld: [] };
       if (!dryRun && plan.rows.some(({ place, post }) => place ?? post)) {
-        course = await this.#enrol(actor, course, terms, plan);
+        requireDecision(plan, absent);
+        course = await this.#enrol(actor, course, terms, plan, absent === 'remove' ? plan.absent : []);
         await this.#createDrvms(asAdministrator(actor), course, plan);
         const listed = new Set(plan.rows.map(({ place, post }) => (place ?? post)?.userId));
         if (invite !== 'none') {
@@ -150,7 +153,7 @@ export class EnrolmentService {
       return {
         course: course && (await courseViewOf(unrestricted, course)),
         rows: plan.rows.map((row) => rowViewOf(row, dryRun)),
-        absent: plan.absent,
+        absent: plan.absent.map(({ user }) => user),
         ...noticeFields(plan.notices),
         headers: plan.headers,
         atOnce: await countAtOnce(unrestricted, terms, course?.id, plan.seats.length),
@@ -219,6 +222,7 @@ export class EnrolmentService {
     before: CourseRow | null,
     terms: CourseTerms,
     plan: RosterPlan,
+    removed: RosterPlan['absent'],
   ): Promise<CourseRow> {
     const { tenantId, name } = terms;
     const placed = plan.rows.flatMap(({ entry, place }) => (place ? [{ entry, ...place }] : []));
@@ -233,6 +237,7 @@ export class EnrolmentService {
         email: entry.email,
         role: entry.role ?? 'member',
       }));
+    const creating = plan.seats.filter(({ step }) => step === 'create');
     const write = async (tx: Transaction): Promise<CourseRow> => {
       const groupId = before?.groupId ?? (await createGroup(tx, tenantId, name));
       const request = terms.request as Prisma.InputJsonObject;
@@ -248,17 +253,22 @@ export class EnrolmentService {
         groupId,
         placed.map(({ userId }) => userId),
       );
-      await courseRepository.putSeats(
-        tx,
-        course.id,
-        plan.seats.filter(({ step }) => step === 'create'),
-      );
+      await courseRepository.putSeats(tx, course.id, [
+        ...plan.renamed.filter(({ id }) => !creating.some((seat) => seat.id === id)),
+        ...creating,
+      ]);
       await courseRepository.putMembers(
         tx,
         course.id,
         joining.map(({ userId, seat }) => ({ userId, seatId: seat.id })),
       );
-      await addManagers(
+      await removePeople(
+        tx,
+        course,
+        removed.map(({ userId }) => userId),
+      );
+      await withdrawAccess(tx, plan.withdrawn);
+      await grantAccess(
         tx,
         joining.flatMap(({ userId, seat: { step, drvmId } }) =>
           step === 'none' ? [{ drvmId: drvmId!, userId }] : [],
@@ -277,6 +287,7 @@ export class EnrolmentService {
         tenantId,
         {
           ...(staff.length > 0 && { staff: staff.map(({ entry, role }) => `${entry.name} (${role})`) }),
+          ...(removed.length > 0 && { removed: removed.map(({ user }) => user) }),
           joined: joining.map(({ entry }) => entry.name),
           created: users.map((user) => (user.role === 'member' ? user.name : `${user.name} (${user.role})`)),
         },
@@ -350,13 +361,20 @@ async function stateOf(
     return {
       name,
       drvms,
+      ownerId,
       seats: [],
       members: [],
+      managers: [],
       staff: ownerId ? [{ userId: ownerId, role: 'teacher' }] : [],
     };
   const seats = await tx.courseSeat.findMany({ where: { courseId: course.id } });
   const staff = await tx.courseStaff.findMany({ where: { courseId: course.id } });
-  return { name, drvms, seats, staff, members: await membersOf(tx, course.id) };
+  const managers = await tx.$queryRaw<CourseState['managers']>`
+    SELECT s.id::text AS "seatId", g.user_id::text AS "userId"
+    FROM course_seat s JOIN (SELECT id AS drvm_id, owner_id AS user_id FROM drvm WHERE owner_id IS NOT NULL
+      UNION ALL SELECT drvm_id, user_id FROM drvm_share WHERE access = 'manage' AND user_id IS NOT NULL) g USING (drvm_id)
+    WHERE s.course_id = ${course.id}::uuid AND s.team IS NOT NULL`;
+  return { name, ownerId, drvms, seats, staff, managers, members: await membersOf(tx, course.id) };
 }
 
 /** An import changes no existing account, so it says which students can use more than their own DRVM. */

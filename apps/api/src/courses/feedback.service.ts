@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
+import type { Readable } from 'node:stream';
 import {
-  type CollectionView,
   DrvsError,
   type FeedbackView,
   MAX_HAND_OUT_BYTES,
@@ -10,6 +10,7 @@ import {
   type ReceiptView,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { type ZipEntry, zipStream } from '../drvms/files/zip.js';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
 import type { Prisma } from '../gen/client.js';
 import type { Actor } from '../platform/access/actor.js';
@@ -27,6 +28,8 @@ import { findSeat, submissionSeats } from './submission-people.js';
 
 const MAX_RECEIPTS = 200;
 const DELIVERY_TIMEOUT_MS = 5 * 60_000;
+
+type ReceiptRow = Omit<ReceiptView, 'dueAt' | 'feedback'> & { dueAt: Date; feedback: Prisma.JsonValue };
 
 export interface NewFeedback {
   /** Undefined keeps the earlier one. */
@@ -47,29 +50,46 @@ export class FeedbackService {
 
   /** The caller's own, newest first. Nobody with whom their DRVM is shared sees them, and neither does a later teammate. */
   async receipts(actor: Actor): Promise<ReceiptView[]> {
+    return (await this.#receipts(actor)).map((row) => ({
+      ...row,
+      dueAt: row.dueAt.toISOString(),
+      feedback: feedbackViewOf(storedFeedback(row.feedback)),
+    }));
+  }
+
+  /** The files that were returned to the caller's team, as a zip archive. */
+  async attachments(actor: Actor, assignmentId: string): Promise<{ name: string; stream: Readable }> {
+    const receipt = (await this.#receipts(actor)).find((each) => each.assignmentId === assignmentId);
+    const attached = storedFeedback(receipt?.feedback)?.attached;
+    if (!receipt || !attached)
+      throw new DrvsError('NotFound', 'you have no returned files to download for this assignment', {
+        hint: 'See `drvs assignment receipts`.',
+      });
+    const name = `${receipt.course}-${receipt.assignment}-feedback`;
+    const { submittedFile } = this.database.unrestricted;
+    async function* entries(files: NonNullable<StoredFeedback['attached']>): AsyncGenerator<ZipEntry> {
+      for (const { path, sha256 } of files) {
+        const { content } = await submittedFile.findFirstOrThrow({ where: { assignmentId, sha256 } });
+        yield { name: `${name}/${path}`, kind: 'file', mode: 0o644, modifiedMs: Date.now(), content };
+      }
+    }
+    return { name, stream: zipStream(entries(attached)) };
+  }
+
+  async #receipts(actor: Actor): Promise<ReceiptRow[]> {
     const person = await this.database.as(actor, personOf);
-    const rows = await this.database.unrestricted.$queryRaw<
-      (Pick<ReceiptView, 'course' | 'assignment' | 'drvmId'> & {
-        dueAt: Date;
-        copy: CollectionView | null;
-        feedback: Prisma.JsonValue;
-      })[]
-    >`SELECT c.name AS course, a.name AS assignment, s.drvm_id::text AS "drvmId", due AS "dueAt",
+    return this.database.unrestricted.$queryRaw<ReceiptRow[]>`
+      SELECT c.name AS course, a.name AS assignment, a.id::text AS "assignmentId", s.drvm_id::text AS "drvmId", due AS "dueAt",
         CASE WHEN w.has_feedback OR s.team IS NULL THEN u.feedback END AS feedback,
         CASE WHEN u.taken_for IS NOT NULL AND u.retry_at IS NULL THEN u.result END AS copy
       FROM course_member m JOIN course c ON c.id = m.course_id JOIN assignment a ON a.course_id = c.id
         LEFT JOIN submission_author w ON w.assignment_id = a.id AND w.user_id = m.user_id
         JOIN course_seat s ON s.id = coalesce(w.seat_id, m.seat_id)
         LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id,
-        greatest(a.due_at, u.extended_to) AS due
+        coalesce(u.kept_due_at, greatest(a.due_at, u.extended_to)) AS due
       WHERE m.user_id = ${person}::uuid AND CASE WHEN u.taken_for IS NULL AND u.feedback IS NULL THEN due <= now()
         ELSE w.user_id IS NOT NULL OR s.team IS NULL END
       ORDER BY due DESC, a.name LIMIT ${MAX_RECEIPTS}`;
-    return rows.map((row) => ({
-      ...row,
-      dueAt: row.dueAt.toISOString(),
-      feedback: feedbackViewOf(storedFeedback(row.feedback)),
-    }));
   }
 
   /**
@@ -110,6 +130,7 @@ export class FeedbackService {
         comment: before?.comment ?? '',
         folder: feedbackFolderOf(assignment.name),
         returned: before?.returned ?? [],
+        ...(before?.attached && { attached: before.attached }),
         by: actor.name,
         at: new Date().toISOString(),
       };
@@ -120,7 +141,10 @@ export class FeedbackService {
           });
           await assignmentRepository.recordRecipients(saving, where, userIds);
         });
-      if (files.length > 0) await this.#deliver(seat.drvmId, feedback, files, save);
+      if (files.length > 0)
+        await (seat.isTeam
+          ? this.#attach(assignment.id, feedback, files)
+          : this.#deliver(seat.drvmId, feedback, files, save));
       feedback.comment = comment ?? feedback.comment;
       await save();
       await this.audit.record(actor, 'assignment.feedback', `course/${course.name}`, course.tenantId, {
@@ -132,6 +156,20 @@ export class FeedbackService {
       return feedbackViewOf(feedback)!;
     };
     return this.courses.exclusively(course, give, `feedback/${assignment.id}/${seat.id}`);
+  }
+
+  /** Adds the files to `feedback.attached`, in place of earlier ones of their names. */
+  async #attach(assignmentId: string, feedback: StoredFeedback, files: NewFeedback['files']): Promise<void> {
+    const paths = files.map(({ path }) => path);
+    const attached = (feedback.attached ?? []).filter(({ path }) => !paths.includes(path));
+    requireDistinctPaths([...attached.map(({ path }) => path), ...paths]);
+    requireWithinLimits(attached.length, files);
+    for (const { path, content } of files) {
+      const sha256 = createHash('sha256').update(content).digest('hex');
+      await assignmentRepository.addFile(this.database.unrestricted, assignmentId, sha256, content);
+      attached.push({ path, sha256 });
+    }
+    feedback.attached = attached;
   }
 
   /** Nothing is written if any file is in the way. @param save records `feedback.returned` after each file */

@@ -1,18 +1,24 @@
-/** What a roster adds to a course, without I/O. A preview shows this plan, and an import carries it out. */
+/** What a roster changes in a course, without I/O. A preview shows this plan, and an import carries it out. */
 import { DrvsError, type Localizable, msg, StaffRole } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
 import { MAX_SHARES } from '../drvms/sharing/sharing.service.js';
 import type { RosterMatch } from '../identity/users/roster-match.js';
 import { newId } from '../platform/database/new-id.js';
 import type { Member, Seat } from './course.repository.js';
+import type { Grant } from './course-access.js';
 import { MAX_COURSE_PEOPLE } from './course-requests.js';
+import { type Absences, absencesOf, renamedTeams, teamKey, withdrawalsOf } from './roster-changes.js';
 
 const MAX_DRVM_NAME_LENGTH = 63;
 
 export interface CourseState {
   name: string;
   seats: readonly Seat[];
-  members: readonly Pick<Member, 'userId' | 'user' | 'seatId'>[];
+  members: readonly Pick<Member, 'userId' | 'user' | 'email' | 'seatId'>[];
+  /** Who owns or manages the DRVM of each seat. */
+  managers: readonly { userId: string; seatId: string }[];
+  /** The teacher whose quota it uses. */
+  ownerId?: string | null;
   staff?: readonly { userId: string; role: string }[];
   /** The department's DRVMs whose names begin with the course's. */
   drvms: readonly { id: string; name: string; ownerId: string | null; hasSeat: boolean }[];
@@ -33,14 +39,13 @@ export interface PlannedRow {
   place: { userId: string; seat: PlannedSeat; isJoining: boolean } | null;
 }
 
-export interface RosterPlan {
+export interface RosterPlan extends Absences {
   rows: PlannedRow[];
   seats: PlannedSeat[];
-  absent: string[];
+  renamed: Seat[];
+  withdrawn: Grant[];
   notices: Localizable[];
 }
-
-const teamKey = (team: string): string => team.toLowerCase();
 
 /** @param reserve takes room for one more DRVM, or throws the DrvsError that refuses the row */
 export function planRoster(
@@ -48,16 +53,19 @@ export function planRoster(
   entries: readonly RosterMatch[],
   reserve: () => void,
 ): RosterPlan {
-  const seats = new Map<string, Seat>(course.seats.map((seat) => [seat.id, seat]));
+  const renamed = renamedTeams(course, entries);
+  const seats = new Map<string, Seat>([...course.seats, ...renamed].map((seat) => [seat.id, seat]));
   const teams = new Map(
-    course.seats.flatMap((seat) => (seat.team === null ? [] : [[teamKey(seat.team), seat]])),
+    [...seats.values()].flatMap((seat) => (seat.team === null ? [] : [[teamKey(seat.team), seat]])),
   );
   const seatOfUser = new Map(course.members.map(({ userId, seatId }) => [userId, seats.get(seatId)!]));
   const drvms = new Map(course.drvms.map((drvm) => [drvm.name, drvm]));
   const taken = new Set([...drvms.keys(), ...course.seats.map(({ drvmName }) => drvmName)]);
   const formerSeats = new Map(course.seats.map((seat) => [seat.removedUserId, seat]));
   const planned = new Map<string, PlannedSeat>();
-  const notices: Localizable[] = [];
+  const notices: Localizable[] = renamed.map(
+    ({ team, drvmName }) => msg`the team of ${drvmName} has the same people, and is now called ${team}`,
+  );
   let people = course.members.length;
 
   function planSeat(seat: Seat | undefined, { name, team, account }: RosterMatch): PlannedSeat {
@@ -76,16 +84,17 @@ export function planRoster(
     const userId = entry.userId ?? newId();
     const before = seatOfUser.get(userId);
     if (!before && people >= MAX_COURSE_PEOPLE) throw courseIsFull();
-    const known = entry.team === null ? (before ?? formerSeats.get(userId)) : teams.get(teamKey(entry.team));
+    const own = before?.team === null ? before : formerSeats.get(userId);
+    const known = entry.team === null ? own : teams.get(teamKey(entry.team));
     const seat = (known && planned.get(known.id)) ?? planSeat(known, entry);
     if (seat.userIds.length >= MAX_SHARES) throw teamIsFull();
     planned.set(seat.id, seat);
     if (seat.team !== null) teams.set(teamKey(seat.team), known ?? seat);
     seat.userIds.push(userId);
     if (!before) people++;
-    else if (before.id !== seat.id)
+    else if (before.id !== seat.id && before.team === null)
       notices.push(
-        msg`line ${entry.line}: ${entry.name} joins ${seat.team}, and keeps access to ${before.drvmName}`,
+        msg`line ${entry.line}: ${entry.name} joins ${seat.team}, and keeps their own DRVM ${before.drvmName}`,
       );
     return { userId, seat, isJoining: before?.id !== seat.id };
   }
@@ -96,6 +105,8 @@ export function planRoster(
       const role = entry.staff ?? held;
       if (role && !entry.fault) {
         if (seatOfUser.has(entry.userId ?? '')) throw isStudent(entry.name);
+        if (role !== 'teacher' && entry.userId !== null && entry.userId === course.ownerId)
+          throw isOwner(entry.name);
         return { entry, place: null, post: { userId: entry.userId ?? newId(), role, isNew: role !== held } };
       }
       return { entry, place: entry.fault ? null : place(entry) };
@@ -104,9 +115,15 @@ export function planRoster(
       return { entry: { ...entry, fault: { error, column: null } }, place: null };
     }
   });
-  const listed = new Set(entries.map(({ name }) => name));
-  const absent = course.members.map(({ user }) => user).filter((user) => !listed.has(user));
-  return { rows, seats: [...planned.values()], absent, notices };
+  const withdrawn = withdrawalsOf(course, rows);
+  return {
+    rows,
+    seats: [...planned.values()],
+    renamed,
+    withdrawn,
+    notices: [...notices, ...withdrawn.map(({ notice }) => notice)],
+    ...absencesOf(course, entries),
+  };
 }
 
 /** `COURSE-WHO`, with a number if that is taken. */
@@ -127,6 +144,11 @@ const courseIsFull = (): DrvsError =>
 const teamIsFull = (): DrvsError =>
   new DrvsError('InvalidInput', msg`a team has at most ${MAX_SHARES} people`, {
     hint: 'Put this person in another team.',
+  });
+
+export const isOwner = (name: string): DrvsError =>
+  new DrvsError('StateConflict', msg`${name} created this course, and would be locked out of it`, {
+    hint: 'An administrator of the department can take the course over by removing its creator from the staff.',
   });
 
 export const isStudent = (name: string): DrvsError =>

@@ -9,11 +9,14 @@ import { toCsv } from './spreadsheet.js';
 
 const REPORT_COLUMNS = ['folder', 'outcome', 'users', 'names', 'files', 'detail', 'changed'];
 
+export type Person = Pick<Member, 'userId' | 'user' | 'displayName' | 'seatId'>;
+
 export interface SeatFolder {
   id: string;
   drvmId: string | null;
   folder: string;
-  people: Member[];
+  isTeam: boolean;
+  people: Person[];
 }
 
 export async function seatFolders(
@@ -40,12 +43,18 @@ export async function seatFolders(
       const folder = drvmName.slice(course.name.length + 1);
       // A person's folder must not look like that of a classmate, so it then has the whole user name.
       const isMisleading = team === null && namesakes.get(folder)?.some(({ seatId }) => seatId !== id);
-      return { id, drvmId, people, folder: (isMisleading && people[0]?.user) || folder };
+      return {
+        id,
+        drvmId,
+        people,
+        isTeam: team !== null,
+        folder: (isMisleading && people[0]?.user) || folder,
+      };
     });
 }
 
 /** A user name without its domain, as in the name of a DRVM. */
-export const shortNameOf = ({ user }: Member): string => suggestName(user.split('@')[0]!);
+export const shortNameOf = ({ user }: Person): string => suggestName(user.split('@')[0]!);
 
 export const folderEntry = (name: string): ZipEntry => ({
   name,

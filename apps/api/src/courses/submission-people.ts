@@ -2,15 +2,14 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import type { Assignment } from '../gen/client.js';
 import type { Transaction } from '../platform/database/database.js';
-import type { Member } from './course.repository.js';
-import { type SeatFolder, seatFolders, shortNameOf } from './seat-folders.js';
+import { type Person, type SeatFolder, seatFolders, shortNameOf } from './seat-folders.js';
 
 export interface SubmissionSeat extends SeatFolder {
   /** Members who joined the team after its deadline, and have no submission. They are not among `people`. */
-  latecomers: Member[];
+  latecomers: Person[];
 }
 
-/** The course's seats, each with the people who did the assignment there, or still can. */
+/** The course's seats, each with the people who did the assignment there, or still can. Authors who have left the course count. */
 export async function submissionSeats(
   tx: Transaction,
   course: { id: string; name: string },
@@ -19,16 +18,27 @@ export async function submissionSeats(
   const now = new Date();
   const seats = await seatFolders(tx, course);
   const authors = await tx.submissionAuthor.findMany({ where: { assignmentId } });
-  const extended = await tx.submission.findMany({
-    where: { assignmentId, extendedTo: { gt: now } },
-    select: { seatId: true },
+  const exceptions = await tx.submission.findMany({
+    where: { assignmentId, OR: [{ extendedTo: { gt: now } }, { keptDueAt: { not: null } }] },
+    select: { seatId: true, keptDueAt: true },
   });
   const seatOfAuthor = new Map(authors.map(({ userId, seatId }) => [userId, seatId]));
   const closed = new Set(dueAt > now ? [] : seatOfAuthor.values());
-  for (const { seatId } of extended) closed.delete(seatId);
-  const seatOf = ({ userId, seatId }: Member): string | null =>
+  for (const { seatId, keptDueAt } of exceptions) closed[keptDueAt ? 'add' : 'delete'](seatId);
+  const seatOf = ({ userId, seatId }: Person): string | null =>
     seatOfAuthor.get(userId) ?? (closed.has(seatId) ? null : seatId);
-  const everybody = seats.flatMap(({ people }) => people).sort((a, b) => a.user.localeCompare(b.user));
+  const members = seats.flatMap(({ people }) => people);
+  const memberIds = new Set(members.map(({ userId }) => userId));
+  const removedIds = [...seatOfAuthor.keys()].filter((id) => !memberIds.has(id));
+  const removed = (await tx.user.findMany({ where: { id: { in: removedIds } } })).map(
+    ({ id, name, displayName }): Person => ({
+      userId: id,
+      user: name,
+      displayName,
+      seatId: seatOfAuthor.get(id)!,
+    }),
+  );
+  const everybody = [...members, ...removed].sort((a, b) => a.user.localeCompare(b.user));
   const bySeat = Map.groupBy(everybody, seatOf);
   return seats.map((seat) => ({
     ...seat,
@@ -45,10 +55,10 @@ export function findSeat(
   seats: readonly SubmissionSeat[],
   course: string,
   reference: string,
-): { seat: SubmissionSeat; latecomer?: Member } {
+): { seat: SubmissionSeat; latecomer?: Person } {
   const [, kind, name] = /^(?:(user|folder):)?(.*)$/s.exec(reference.toLowerCase())!;
-  const everybodyIn = ({ people, latecomers }: SubmissionSeat): Member[] => [...people, ...latecomers];
-  const isNamed = ({ user, userId }: Member): boolean =>
+  const everybodyIn = ({ people, latecomers }: SubmissionSeat): Person[] => [...people, ...latecomers];
+  const isNamed = ({ user, userId }: Person): boolean =>
     kind !== 'folder' && (user === name || userId === name);
   const ofUser = seats.find((seat) => everybodyIn(seat).some(isNamed));
   const ofFolder = seats.find(({ folder }) => kind !== 'user' && folder === name);

@@ -6,11 +6,10 @@ import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { ParsedBody } from '../platform/http/zod.pipe.js';
 import { Endpoint, listResponse, RestController } from '../platform/openapi/endpoint.js';
+import { sendArchive, ZIP } from './archive-response.js';
 import { AssignmentsService } from './assignments.service.js';
 import { CoursePeopleService } from './course-people.service.js';
 import { AssignmentExtension, NewAssignment, StaffChoice } from './course-requests.js';
-
-const ZIP = 'application/zip';
 
 @RestController('api/v1/courses/:course', 'courses')
 export class TeachingController {
@@ -130,11 +129,6 @@ export class TeachingController {
     @Param('assignment') name: string,
     @Res() reply: FastifyReply,
   ): Promise<void> {
-    const archive = await this.assignments.archive(actor, course, name);
-    await reply
-      .header('content-type', ZIP)
-      .header('content-disposition', `attachment; filename="${archive.name}.zip"`)
-      .header('cache-control', 'no-store')
-      .send(archive.stream);
+    await sendArchive(reply, await this.assignments.archive(actor, course, name));
   }
 }

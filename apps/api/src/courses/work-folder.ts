@@ -8,22 +8,17 @@ import {
   reviveMessage,
   splitContents,
   TreeEntry,
-  TreePage,
 } from '@drvs/contracts';
 import type { ContainerResult, Reply } from '../cluster/agents/agent-link.js';
 import type { ZipEntry } from '../drvms/files/zip.js';
 import type { Transaction } from '../platform/database/database.js';
 import { type Call, statOf } from './drvm-visits.js';
+import { GeneratedFiles, type Has } from './generated-files.js';
 
 const MAX_DETAILS = 5;
 const MAX_DETAIL_LENGTH = 200;
-/** Programs make these again. */
-const GENERATED =
-  /(^|\/)(node_modules|__pycache__|site-packages|\.(venv|cache|conda|mamba|npm|tox|ipynb_checkpoints|vscode-server|Rproj\.user)|\.local\/share\/(code-server|jupyter|Trash)|renv\/library)$/;
-/** A folder with one of these is an environment or a cache, whatever its name. */
-const MARKERS = ['conda-meta', 'CACHEDIR.TAG'];
-/** `python -m venv .` puts pyvenv.cfg beside the work, so of a venv only these are left out. */
-const VENV_FOLDERS = ['bin', 'include', 'lib', 'lib64', 'share', 'etc'];
+/** Generated entries that one reading lists and leaves out. A student must not be able to make it endless. */
+const MAX_LEFT_OUT = 200_000;
 
 export interface WorkEntry extends Pick<ZipEntry, 'name' | 'mode' | 'modifiedMs'> {
   kind: 'file' | 'directory';
@@ -44,11 +39,12 @@ export async function handedOutVersions(tx: Transaction, courseId: string): Prom
   return new Set(files.map(({ path, sha256 }) => `${sha256} ${path}`));
 }
 
-/** One reading of a student's folder, without environments and caches. */
+/** One reading of a student's folder, without what tools have generated. */
 export class WorkFolder {
   /** What was left out, and why. */
   readonly problems: Localizable[] = [];
-  readonly #leftOut: string[] = [];
+  /** The first of the generated folders and files. */
+  readonly #leftOut = { tree: [] as string[], entry: [] as string[], count: 0 };
   readonly #counts = { files: 0, changed: 0, late: 0 };
   #isReadable = true;
 
@@ -95,14 +91,15 @@ export class WorkFolder {
     this.problems.unshift(DrvsError.from(error).texts.message);
   }
 
-  result(): CollectionView {
+  /** @param whyMissing the detail if nothing was found */
+  result(whyMissing = `there is no file in ${this.path}`): CollectionView {
     const { path, problems } = this;
     const shortened = (text: Localizable): string => String(text).slice(0, MAX_DETAIL_LENGTH).toWellFormed();
     const named = problems.slice(0, MAX_DETAILS).map((text) => reviveMessage(shortened(text), text));
     const more = problems.length > MAX_DETAILS ? [`${problems.length - MAX_DETAILS} more`] : [];
     const detailText = joinMessages([...named, ...more], '; ');
     const detail = String(detailText);
-    const leftOut = this.#leftOut.slice(0, MAX_DETAILS).map(shortened);
+    const leftOut = [...this.#leftOut.tree, ...this.#leftOut.entry].slice(0, MAX_DETAILS).map(shortened);
     const result = {
       path,
       at: new Date().toISOString(),
@@ -110,12 +107,12 @@ export class WorkFolder {
       leftOut,
       ...(detail && { detailText }),
     };
-    if (result.files > 0)
+    if (result.files > 0 || (this.#isReadable && problems.length > 0))
       return { ...result, outcome: problems.length === 0 ? 'collected' : 'partial', detail };
     return {
       ...result,
       outcome: this.#isReadable ? 'missing' : 'failed',
-      detail: detail || `there is no file in ${path}`,
+      detail: detail || whyMissing,
     };
   }
 
@@ -131,8 +128,11 @@ export class WorkFolder {
       const entry = { ...stat, kind: stat.kind, path: posix.basename(path), modifiedMs, inline: false };
       yield { entry, path, inline: null, isLate: isAfterDue(modifiedMs) };
     }
+    if (stat === null || stat.kind === 'file') return;
+    const root = posix.resolve('/', path).replace(/\/$/, '');
+    const generated = new GeneratedFiles(call);
     let skipped = '/';
-    for (let after: string | null = null; stat !== null && stat.kind !== 'file'; ) {
+    for (let after: string | null = null; ; ) {
       const { result, body }: Reply<ContainerResult<'file.readTree'>> = await call('file.readTree', {
         path,
         after,
@@ -140,12 +140,20 @@ export class WorkFolder {
       });
       const page = splitContents(result.entries, body);
       if (page === null) throw new DrvsError('Internal', `the listing of ${path} is malformed`);
+      const listed = new Set(result.entries.map((entry) => entry.path));
+      /** Asks the DRVM only about a folder that goes on in the next page. @param prefix empty, or ends with a slash */
+      const hasIn =
+        (prefix: string): Has =>
+        async (name) =>
+          listed.has(posix.normalize(prefix + name)) ||
+          ((name.startsWith('../') || (result.next !== null && `${result.next}/`.startsWith(prefix))) &&
+            (await statOf(call, posix.join(path, prefix, name))) !== null);
+      if (after === null) await generated.enter(root, hasIn(''));
       for (const [entry, inline] of page) {
         if (entry.path.startsWith(skipped)) continue;
-        if (await this.#isGenerated(call, entry, result)) {
-          skipped = `${entry.path}/`;
-          if (this.#leftOut.push(entry.path) <= this.maxEntries) continue;
-        }
+        const verdict = await generated.judge(`${root}/${entry.path}`, entry, hasIn(`${entry.path}/`));
+        if (verdict === 'tree') skipped = `${entry.path}/`;
+        if (verdict !== 'own' && this.#leaveOut(entry, verdict)) continue;
         const isLate = result.changed?.includes(entry.path) ?? isAfterDue(entry.modifiedMs);
         yield { entry, path: posix.join(path, entry.path), inline, isLate };
       }
@@ -156,18 +164,10 @@ export class WorkFolder {
     }
   }
 
-  async #isGenerated(call: Call, { path, kind }: TreeEntry, { entries, next }: TreePage): Promise<boolean> {
-    const exists = async (name: string): Promise<boolean> =>
-      (await statOf(call, posix.join(this.path, name))) !== null;
-    if (kind === 'file') return posix.basename(path) === 'pyvenv.cfg';
-    if (GENERATED.test(path)) return true;
-    if (VENV_FOLDERS.includes(posix.basename(path)) && (await exists(`${posix.dirname(path)}/pyvenv.cfg`)))
-      return true;
-    if (kind !== 'directory') return false;
-    const markers = MARKERS.map((name) => `${path}/${name}`);
-    const isWhollyListed = !`${next}/`.startsWith(`${path}/`);
-    return isWhollyListed
-      ? entries.some((entry) => markers.includes(entry.path))
-      : (await Promise.all(markers.map(exists))).includes(true);
+  /** @returns false past MAX_LEFT_OUT, from where entries count against the limit of the copy */
+  #leaveOut({ path, kind }: TreeEntry, verdict: 'tree' | 'entry'): boolean {
+    const names = this.#leftOut[verdict];
+    if (names.length < MAX_DETAILS && (verdict === 'tree' || kind !== 'directory')) names.push(path);
+    return ++this.#leftOut.count <= MAX_LEFT_OUT;
   }
 }

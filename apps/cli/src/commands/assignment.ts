@@ -87,7 +87,10 @@ export function registerAssignment(program: Command, shell: Shell): void {
       ),
   );
 
-  command('extend', 'move the deadline, for all or for one person and their team')
+  command(
+    'extend',
+    'move the deadline for one person and their team, or for all whose copy has no feedback yet',
+  )
     .argument('[user]')
     .requiredOption('--due <time>', 'the new deadline', parseTime)
     .action(
@@ -105,6 +108,16 @@ export function registerAssignment(program: Command, shell: Shell): void {
         shell.result(view, () =>
           renderAssignment({ ...view, dueAt, name: user ? `${view.name}, for ${user}` : view.name }),
         );
+        if (user !== undefined || shell.isJson) return;
+        const { items } = await shell.api.get('/courses/{course}/assignments/{assignment}/submissions', {
+          course,
+          assignment,
+        });
+        const kept = items.filter((each) => each.dueAt < view.dueAt).map(({ folder }) => folder);
+        if (kept.length > 0)
+          shell.note(
+            `these copies have feedback, and stay unless you extend them by name: ${kept.join(', ')}`,
+          );
       },
     );
 
@@ -129,7 +142,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
 
   command(
     'return',
-    'return a comment and files to a student or team; the files go to /home/feedback/ASSIGNMENT',
+    "return a comment and files; a student's go to /home/feedback/ASSIGNMENT, and a team's to its receipts",
   )
     .argument('<user>', "a user's name, or the folder of a team; user:NAME or folder:NAME if it is both")
     .argument('[files...]')
@@ -152,7 +165,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
         shell.result(
           await shell.api.put(route, { ...to, body: { comment } }),
           (feedback) =>
-            `${user} has the feedback${feedback.files.length > 0 ? `, with ${feedback.files.length} files in ${feedback.folder}` : ''}\n`,
+            `${user} has the feedback${feedback.files.length > 0 ? `, with ${feedback.files.length} files in ${feedback.folder}` : ''}${feedback.attachments.length > 0 ? `, with ${feedback.attachments.length} attached files` : ''}\n`,
         );
       },
     );
@@ -160,20 +173,35 @@ export function registerAssignment(program: Command, shell: Shell): void {
   assignments
     .command('receipts')
     .description('list your own submissions, with their feedback')
-    .action(async () =>
+    .option('--download', 'also save the files that were returned to your teams, as zip archives')
+    .action(async (options: { download?: boolean }) => {
+      const { items } = await shell.api.get('/receipts');
+      for (const { course, assignment, assignmentId, feedback } of options.download ? items : []) {
+        if (!feedback?.attachments.length) continue;
+        const file = archiveName(`${course}-${assignment}-feedback`);
+        await download(shell, file, () =>
+          shell.api.open('get', '/receipts/{assignment}/attachments', { assignment: assignmentId }),
+        );
+        if (!shell.isJson) shell.note(`saved ${file}`);
+      }
       shell.table(
-        (await shell.api.get('/receipts')).items,
+        items,
         {
           COURSE: ({ course }) => course,
           ASSIGNMENT: ({ assignment }) => assignment,
           COPIED: ({ copy }) => copy?.at ?? 'pending',
           FILES: ({ copy }) => String(copy?.files ?? '-'),
-          RETURNED: ({ feedback }) => (feedback?.files.length ? feedback.folder : '-'),
+          RETURNED: ({ feedback }) =>
+            feedback?.attachments.length
+              ? 'files (--download)'
+              : feedback?.files.length
+                ? feedback.folder
+                : '-',
           COMMENT: ({ feedback }) => feedback?.comment ?? '',
         },
         'no deadline of yours has passed',
-      ),
-    );
+      );
+    });
 
   command('delete', 'delete an assignment with its copies')
     .option('-y, --yes', 'do not ask for confirmation')

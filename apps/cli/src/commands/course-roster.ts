@@ -29,6 +29,8 @@ interface InvitationOptions {
 interface RosterOptions extends InvitationOptions {
   roster: string;
   column?: Record<string, string>;
+  removeAbsent?: boolean;
+  keepAbsent?: boolean;
   dryRun?: boolean;
   yes?: boolean;
   wait: boolean;
@@ -42,7 +44,14 @@ interface CreateOptions extends RosterOptions {
   keep?: number;
 }
 
-type Sync = { file: string; invite: 'links' | 'mail' | 'none'; language?: 'en' | 'es'; dryRun: boolean };
+type Absent = 'remove' | 'keep';
+type Sync = {
+  file: string;
+  invite: 'links' | 'mail' | 'none';
+  language?: 'en' | 'es';
+  absent?: Absent;
+  dryRun: boolean;
+};
 
 function parseColumn(text: string, before: Record<string, string> = {}): Record<string, string> {
   const at = text.indexOf('=');
@@ -69,7 +78,14 @@ const withRosterOptions = (command: Command): Command =>
       parseColumn,
     )
     .option('--no-invitations', 'invite nobody, for instance with single sign-on')
-    .option('--dry-run', 'show what would be added, and change nothing')
+    .addOption(
+      new Option(
+        '--remove-absent',
+        'remove the students whom the roster lacks; no file is deleted',
+      ).conflicts('keepAbsent'),
+    )
+    .option('--keep-absent', 'keep the students whom the roster lacks, with their access')
+    .option('--dry-run', 'show what would change, and change nothing')
     .option('--no-wait', 'do not wait until the DRVMs have been created')
     .option('-y, --yes', 'do not show the preview and ask for confirmation');
 
@@ -95,7 +111,9 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
   withRosterOptions(
     course
       .command('sync')
-      .description('add the new people of a roster, or finish an import that was cut off; nothing is deleted')
+      .description(
+        "update a course's people and teams from a roster, or finish an import that was cut off; no file is deleted",
+      )
       .argument('<course>', COURSE),
   ).action((name: string, options: RosterOptions) =>
     importRoster(shell, name, options, (body) =>
@@ -139,12 +157,15 @@ async function importRoster(
     invite: invitations === false ? 'none' : mail ? 'mail' : 'links',
   } as const;
   const isAsked = !dryRun && !yes && shell.stdin.isTTY && shell.stderr.isTTY;
+  let absent: Absent | undefined = options.removeAbsent ? 'remove' : options.keepAbsent ? 'keep' : undefined;
   if (isAsked) {
-    shell.note(render(await send({ ...sync, dryRun: true }), true));
+    const preview = await send({ ...sync, dryRun: true });
+    shell.note(render(preview, true, absent));
+    if (preview.absent.length > 0) absent ??= await askAboutAbsent(shell);
     await shell.confirm('Import this roster?', false);
   }
-  const report = await send({ ...sync, dryRun });
-  shell.result(report, () => render(report, !isAsked));
+  const report = await send({ ...sync, absent, dryRun });
+  shell.result(report, () => render(report, !isAsked, absent));
   saveInvitations(shell, name, target, report.invitations);
   if (!dryRun && options.wait) await awaitDrvms(shell, report);
   const refused = report.rows.filter(({ error }) => error !== null).length;
@@ -152,6 +173,18 @@ async function importRoster(
   throw new Failure('OperationFailed', `${refused} of ${report.rows.length} rows were rejected`, {
     hint: 'The other rows are unaffected. Remove the cause and repeat the command with the whole file.',
   });
+}
+
+async function askAboutAbsent(shell: Shell): Promise<Absent> {
+  for (;;) {
+    const reply = await shell.ask(
+      'Remove them from the course, or keep them? No file is deleted. [remove/keep] ',
+    );
+    const choice = (['remove', 'keep'] as const).find(
+      (each) => reply && each.startsWith(reply.toLowerCase()),
+    );
+    if (choice) return choice;
+  }
 }
 
 /** @throws Failure if a creation failed, which leaves its people without a DRVM */
@@ -177,6 +210,7 @@ async function awaitDrvms(shell: Shell, { course, rows }: CourseImportView): Pro
 function render(
   { rows, absent, notices, each, endsAt, atOnce }: CourseImportView,
   withRows: boolean,
+  choice: Absent | undefined,
 ): string {
   const count = (isCounted: (row: CourseRowView) => boolean): number => rows.filter(isCounted).length;
   const drvms = new Set(rows.filter(({ isNewDrvm }) => isNewDrvm).map(({ drvm }) => drvm)).size;
@@ -189,7 +223,11 @@ function render(
   const lines = [
     ...faultsOf(rows),
     ...notices.map((notice) => `notice: ${onOneLine(notice)}`),
-    ...(absent.length === 0 ? [] : [`not in this file, and kept: ${absent.join(', ')}`]),
+    ...(absent.length === 0
+      ? []
+      : [
+          `not in this file${choice ? `, and ${{ remove: 'removed', keep: 'kept' }[choice]}` : ''}: ${absent.join(', ')}`,
+        ]),
     `new users: ${count(({ isNewUser }) => isNewUser)}; ` +
       `new DRVMs: ${drvms}, each with ${each.cpu} vCPU, ${each.memoryMiB} MiB of memory and ${each.diskGiB} GiB of disk`,
     `DRVMs that can run at once: ${atOnce}; further starts wait in line`,

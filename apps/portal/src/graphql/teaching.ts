@@ -25,6 +25,7 @@ export const SubmissionsQuery = graphql(`
         at
         comment
         files
+        attachments
       }
       copy {
         path
@@ -89,6 +90,7 @@ export const ReceiptsQuery = graphql(`
     receipts {
       course
       assignment
+      assignmentId
       drvmId
       dueAt
       copy {
@@ -107,6 +109,7 @@ export const ReceiptsQuery = graphql(`
         comment
         folder
         files
+        attachments
       }
     }
   }

@@ -44,7 +44,7 @@ export const CollectionView = z.object({
   leftOut: z
     .array(z.string())
     .optional()
-    .describe('The first of the environments and caches that were left out'),
+    .describe('The first of the folders and files that were left out because a tool generated them'),
   detail: z.string().describe('What was left out, and why'),
   detailText: LocalizableView.optional().describe('The detail, for translation'),
 });
@@ -103,7 +103,9 @@ export type CourseRowView = z.infer<typeof CourseRowView>;
 export const CourseImportView = z.object({
   course: CourseView.nullable().describe('Null if it does not exist yet'),
   rows: z.array(CourseRowView),
-  absent: z.array(z.string()).describe('People of the course who are not in this file; they stay'),
+  absent: z
+    .array(z.string())
+    .describe("The students whom this file lacks. The request's `absent` decides whether they stay"),
   notices: z.array(z.string()),
   noticeTexts: z.array(LocalizableView).optional().describe('The notices, for translation'),
   each: z.object({ cpu: z.number(), memoryMiB: z.int(), diskGiB: z.int() }).describe('The size of each DRVM'),
@@ -155,6 +157,11 @@ export const FeedbackView = z.object({
   comment: z.string(),
   folder: z.string().describe('The folder of the DRVM that holds the returned files'),
   files: z.array(z.string()).describe('Their paths below that folder'),
+  attachments: z
+    .array(z.string())
+    .describe(
+      'The files that were returned to a team. Only its authors can download them, from their receipt',
+    ),
   by: z.string(),
   at: Timestamp,
 });
@@ -163,6 +170,7 @@ export type FeedbackView = z.infer<typeof FeedbackView>;
 export const ReceiptView = z.object({
   course: z.string(),
   assignment: z.string(),
+  assignmentId: z.string(),
   drvmId: z.string().nullable(),
   dueAt: Timestamp,
   copy: CollectionView.nullable().describe('The copy that was taken at the deadline; null until then'),

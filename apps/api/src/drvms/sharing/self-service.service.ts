@@ -157,7 +157,7 @@ async function addCourses(tx: Transaction, drvms: HomeView['drvms']): Promise<vo
   const rows = await tx.$queryRaw<
     { id: string; course: string; name: string; path: string; dueAt: Date | null }[]
   >`
-    SELECT s.drvm_id::text AS id, c.name AS course, a.name, a.path, greatest(a.due_at, u.extended_to) AS "dueAt"
+    SELECT s.drvm_id::text AS id, c.name AS course, a.name, a.path, coalesce(u.kept_due_at, greatest(a.due_at, u.extended_to)) AS "dueAt"
     FROM course_seat s JOIN course c ON c.id = s.course_id LEFT JOIN assignment a ON a.course_id = c.id
       LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id
     WHERE s.drvm_id = ANY(${drvms.map(({ id }) => id)}::uuid[]) ORDER BY "dueAt"`;

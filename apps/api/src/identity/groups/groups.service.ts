@@ -32,7 +32,7 @@ const WITH_MEMBERS = {
 } as const;
 type GroupRow = Prisma.UserGroupGetPayload<{ include: typeof WITH_MEMBERS }>;
 
-/** Groups of people within a department. Everyone in it may read them, in order to share with them. */
+/** Groups of people within a department. Members read them in order to share with them, but do not see the students in them. */
 @Injectable()
 export class GroupsService {
   constructor(
@@ -175,7 +175,7 @@ function viewOf({ id, name, tenant, members, createdAt, generation }: GroupRow):
   };
 }
 
-export async function leaveGroup(tx: Transaction, groupId: string, userId: string): Promise<void> {
-  await tx.groupMember.deleteMany({ where: { groupId, userId } });
+export async function leaveGroup(tx: Transaction, groupId: string, ids: readonly string[]): Promise<void> {
+  await tx.groupMember.deleteMany({ where: { groupId, userId: { in: [...ids] } } });
   await tx.userGroup.update({ where: { id: groupId }, data: { generation: { increment: 1 } } });
 }

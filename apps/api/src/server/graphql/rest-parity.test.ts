@@ -328,6 +328,7 @@ test("GraphQL lacks only byte streams, the operator's metrics, the route of agen
     'courseFiles.collect',
     'enrolment.enrol',
     'enrolment.status',
+    'feedback.attachments',
     'feedback.giveFiles',
     'fileTree.archive',
     'fileTree.read',

@@ -2,6 +2,7 @@
 import { Anchor, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
+import { BASE_PATH } from '@/graphql/addresses';
 import { ReceiptsQuery } from '@/graphql/teaching';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
@@ -24,7 +25,7 @@ export function ReceiptsPanel(): ReactNode {
     <Section title={t('title')}>
       <Table heads={[t('assignment'), t('receipt'), t('feedback')]}>
         <tbody>
-          {receipts.map(({ course, assignment, drvmId, copy, feedback }) => (
+          {receipts.map(({ course, assignment, assignmentId, drvmId, copy, feedback }) => (
             <tr key={`${course}/${assignment}`}>
               <th scope="row">
                 {assignment}
@@ -51,6 +52,15 @@ export function ReceiptsPanel(): ReactNode {
                           {path}
                         </Anchor>
                       ))}
+                    {feedback.attachments.length > 0 && (
+                      <Anchor
+                        href={`${BASE_PATH}/api/v1/receipts/${assignmentId}/attachments`}
+                        download
+                        size="sm"
+                      >
+                        {t('attachments', { names: feedback.attachments.join(', ') })}
+                      </Anchor>
+                    )}
                     <Note>
                       {feedback.by} · {moment(feedback.at)}
                     </Note>

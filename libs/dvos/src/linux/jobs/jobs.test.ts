@@ -353,6 +353,7 @@ describe('a user who has lost access', () => {
     await until(() => sessions.every(({ state }) => state === 'ended'));
     expect([...statesOf([run, other]), job.state]).toEqual(['running', 'running', 'RUNNING']);
     linux.endsWorkOfFormerUsers = true;
+    await skipMinutes(1);
     await until(() => run.state === 'ended' && job.state === 'CANCELLED');
     expect(other.state).toBe('running');
   }, 30_000);

@@ -1,4 +1,5 @@
 /** Ends the login tasks, consoles and applications of people who have lost their account or their access to the DRVM. */
+import type { LinuxSpec } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../primary/parts.js';
@@ -8,7 +9,7 @@ import { isOfFormerUser } from './former-users.js';
 /** Time for an editor or a notebook to save its state. */
 const GRACE_MS = 3_000;
 const CHECK_EVERY_MS = 1_000;
-/** A task can start on another node before the spec with its new mapping has reached the primary. */
+/** A task can start on another node before the spec with its person's new mapping or access has reached the primary. */
 const SPEC_DELAY_MS = 30_000;
 
 export const isSession = ({ record }: Task): boolean =>
@@ -29,6 +30,8 @@ type WatchDeps = Parts<'tasks' | 'signal' | 'table' | 'spec' | 'acceptsWork' | '
 
 const ACCESS_LOST = 'its user no longer has access to the DRVM';
 
+const isRecent = ({ record }: Task): boolean => Date.now() - record.startedAt <= SPEC_DELAY_MS;
+
 /** Polls until the term ends, so it also finds the sessions that were suspended when their person left. */
 export function watchSessions(deps: WatchDeps): void {
   const { table, tasks, signal, spec } = deps;
@@ -36,7 +39,7 @@ export function watchSessions(deps: WatchDeps): void {
   // Suspended and lost tasks must not run again, not even for a moment.
   for (const task of tasksOfFormerUsers(deps))
     if (task.state === 'lost' && !task.record.queued) tasks.abort(task, ACCESS_LOST);
-  let granted = new Set(spec().linux?.siteAccounts);
+  let checked: LinuxSpec = { ...spec().linux!, formerUsers: undefined };
   const end = (ending: readonly Task[], reason: string): void => {
     if (ending.length === 0) return;
     for (const task of ending) if (task.record.job !== undefined) deps.cancelJobOf?.(task, reason);
@@ -44,15 +47,21 @@ export function watchSessions(deps: WatchDeps): void {
   };
   const timer = setInterval(() => {
     if (!deps.acceptsWork()) return;
-    end(tasksOfFormerUsers(deps), ACCESS_LOST);
-    const siteAccounts = spec().linux?.siteAccounts;
-    if (siteAccounts === undefined) return;
-    const before = granted;
-    granted = new Set(siteAccounts);
-    const isUnmapped = ({ record: { account, startedAt } }: Task): boolean =>
-      account !== undefined &&
-      !granted.has(account.name) &&
-      (before.has(account.name) || Date.now() - startedAt > SPEC_DELAY_MS);
+    const before = checked;
+    checked = { ...spec().linux! };
+    const mayHaveReturned = (task: Task): boolean => isOfFormerUser(before, task.record) && isRecent(task);
+    end(
+      tasksOfFormerUsers(deps).filter((task) => !mayHaveReturned(task)),
+      ACCESS_LOST,
+    );
+    if (checked.siteAccounts === undefined) return;
+    const granted = new Set(checked.siteAccounts);
+    const isUnmapped = (task: Task): boolean => {
+      const name = task.record.account?.name;
+      return (
+        name !== undefined && !granted.has(name) && (before.siteAccounts?.includes(name) || !isRecent(task))
+      );
+    };
     end(
       table.alive().filter((task) => isSession(task) && isUnmapped(task)),
       'no user has its site account any more',

@@ -1,6 +1,7 @@
 import { Alert, Button, NativeSelect, Stack, Text } from '@mantine/core';
 import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
+import { useEffect } from 'react';
 import type { InvitationFieldsFragment } from '@/gen/graphql';
 import { saveCsv } from '@/parts/save-csv';
 import { useMoment } from '@/parts/use-moment';
@@ -25,7 +26,7 @@ export function InviteField({
   );
 }
 
-/** The invitations that were just issued: how many were mailed, and the file with the other links. */
+/** The invitations that were just issued: how many were mailed, and the file with the other links, which is saved at once. */
 export function Invitations({
   course,
   invitations: { items, csv, withheld },
@@ -35,6 +36,11 @@ export function Invitations({
 }) {
   const t = useTranslations('courses.invitations');
   const moment = useMoment();
+  const fileName = `${course}-${t('file')}.csv`;
+  // The links cannot be shown again, and any navigation would lose them.
+  useEffect(() => {
+    if (csv) saveCsv(csv, fileName);
+  }, [csv, fileName]);
   const [first] = items;
   const notInvited = withheld.length > 0 && (
     <Text size="sm">{t('withheld', { names: withheld.join(', ') })}</Text>
@@ -50,10 +56,7 @@ export function Invitations({
         </Text>
         {notInvited}
         {csv && (
-          <Button
-            leftSection={<IconDownload size={18} aria-hidden />}
-            onClick={() => saveCsv(csv, `${course}-${t('file')}.csv`)}
-          >
+          <Button leftSection={<IconDownload size={18} aria-hidden />} onClick={() => saveCsv(csv, fileName)}>
             {t('download')}
           </Button>
         )}

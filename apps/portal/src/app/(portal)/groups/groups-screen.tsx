@@ -54,7 +54,7 @@ export function GroupsScreen() {
     );
   return (
     <Stack gap="lg">
-      <ScreenHead title={t('title')} what={t('what')}>
+      <ScreenHead title={t('title')} what={t(viewer.role === 'member' ? 'whatForMembers' : 'what')}>
         {mayManage && (
           <Button
             leftSection={<IconPlus size={18} aria-hidden />}

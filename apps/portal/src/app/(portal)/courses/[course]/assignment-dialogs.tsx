@@ -5,6 +5,7 @@ import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { NameInput } from '@/parts/name-input';
 import { Refusal } from '@/parts/refusal';
 import { saveCsv } from '@/parts/save-csv';
@@ -23,6 +24,8 @@ import { FolderField } from './file-dialogs';
 import { Collection } from './members-panel';
 
 const REFRESH_MS = 5_000;
+/** No user can have this name. */
+const EVERYBODY = '*';
 
 function DeadlineField({ label }: { label: string }) {
   return <TextInput name="due" type="datetime-local" max="9999-12-30T00:00" label={label} required />;
@@ -89,8 +92,15 @@ export function SubmissionsDialog({
   const tFeedback = useTranslations('courses.feedback');
   const [marked, setMarked] = useState<Gql.SubmissionsQuery['submissions'][number]>();
   const submissions = data?.submissions ?? [];
+  /** The new deadline of a marked copy, until the teacher has confirmed it. */
+  const [reopening, setReopening] = useState<string>();
+  const isMarked = ({ copy, feedback }: (typeof submissions)[number]): boolean => !!copy && !!feedback;
+  const move = (dueAt: string) =>
+    extend({ ...variables, input: { dueAt, user: user === EVERYBODY ? null : user } }).finally(refresh);
   const submit = (form: HTMLFormElement) =>
-    extend({ ...variables, input: { dueAt: deadlineOf(form), user: user || null } }).then(refresh);
+    submissions.some((each) => each.users.includes(user) && isMarked(each))
+      ? setReopening(deadlineOf(form))
+      : move(deadlineOf(form));
   const exportList = (): void =>
     saveCsv(
       toCsv(
@@ -110,6 +120,16 @@ export function SubmissionsDialog({
       ),
       `${variables.assignment}.csv`,
     );
+  if (reopening)
+    return (
+      <ConfirmDialog
+        title={t('replaceTitle', { name: user })}
+        what={t('replaceWhat')}
+        does={t('extend')}
+        act={() => move(reopening)}
+        onClose={() => setReopening(undefined)}
+      />
+    );
   if (marked)
     return (
       <FeedbackDialog
@@ -128,16 +148,22 @@ export function SubmissionsDialog({
           <Group align="flex-end">
             <NativeSelect
               label={t('for')}
-              data={[{ value: '', label: t('everybody') }, ...submissions.flatMap(({ users }) => users)]}
+              data={[
+                { value: '', label: t('choose') },
+                { value: EVERYBODY, label: t('everybody') },
+                ...submissions.flatMap(({ users }) => users),
+              ]}
               value={user}
               onChange={(event) => setUser(event.currentTarget.value)}
+              required
             />
             <DeadlineField label={t('newDue')} />
-            <Button type="submit" variant="default" loading={extended.fetching}>
+            <Button type="submit" variant="default" loading={extended.fetching} disabled={user === ''}>
               {t('extend')}
             </Button>
           </Group>
         )}
+        {user === EVERYBODY && submissions.some(isMarked) && <Text size="sm">{t('keepsMarked')}</Text>}
         <Refusal error={extended.error ?? error} />
         <Table heads={[t('who'), t('due'), t('copy'), tFeedback('column')]}>
           <tbody>
@@ -157,7 +183,8 @@ export function SubmissionsDialog({
                 </td>
                 <td>
                   <Text size="sm" lineClamp={2} maw={220} style={{ overflowWrap: 'anywhere' }}>
-                    {feedback && (feedback.comment || feedback.files.join(', '))}
+                    {feedback &&
+                      (feedback.comment || [...feedback.files, ...feedback.attachments].join(', '))}
                   </Text>
                   {mayGiveFeedback && users.length > 0 && (
                     <SmallButton

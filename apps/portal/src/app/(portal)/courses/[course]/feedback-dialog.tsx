@@ -30,6 +30,7 @@ export function FeedbackDialog({
   const t = useTranslations('courses.feedback');
   const [, give] = useMutation(GiveFeedbackMutation);
   const user = `user:${users[0]}`;
+  const earlier = feedback ? [...feedback.files, ...feedback.attachments] : [];
   const act = async ({ raw, files }: FormValues): Promise<{ error?: CombinedError }> => {
     const address = `${BASE_PATH}/api/v1/courses/${course}/assignments/${assignment}/feedback/${encodeURIComponent(user)}/files`;
     const error =
@@ -51,7 +52,7 @@ export function FeedbackDialog({
         description={t('filesHint', { folder: `/home/feedback/${assignment}` })}
         multiple
       />
-      {!!feedback?.files.length && <Note>{t('earlier', { files: feedback.files.join(', ') })}</Note>}
+      {earlier.length > 0 && <Note>{t('earlier', { files: earlier.join(', ') })}</Note>}
     </FormDialog>
   );
 }

@@ -1,4 +1,4 @@
-import { Button, Checkbox, Group, Stack, Text } from '@mantine/core';
+import { Button, Checkbox, Group, Radio, Stack, Text } from '@mantine/core';
 import { useLocale, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -36,6 +36,7 @@ export function SyncDialog({ course, onClose }: Props) {
   const language = useLocale();
   const [file, setFile] = useState<RosterFile | null>(null);
   const [invite, setInvite] = useState('links');
+  const [absent, setAbsent] = useState<string | null>(null);
   const [synced, sync] = useMutation(SyncCourseMutation);
   const input = file && { file: file.base64, columns: file.columns, invite, language };
   const preview = usePreview(
@@ -44,6 +45,7 @@ export function SyncDialog({ course, onClose }: Props) {
   );
   const result = synced.data?.syncCourse;
   const roster = result ?? preview.data?.syncCourse;
+  const absentCount = roster?.absent.length ?? 0;
   return (
     <Dialog
       title={t('sync.title', { name: course.name })}
@@ -51,14 +53,20 @@ export function SyncDialog({ course, onClose }: Props) {
       onClose={onClose}
       closeOnClickOutside={false}
     >
-      <Form onSubmit={() => input && sync({ course: course.id, input }, PATIENT)} gap="sm">
+      <Form
+        onSubmit={() => input && sync({ course: course.id, input: { ...input, absent } }, PATIENT)}
+        gap="sm"
+      >
         {!result && (
           <RosterSource
             file={file}
             headers={roster?.headers}
             error={preview.error}
             hint={t('sync.what')}
-            onFile={setFile}
+            onFile={(chosen) => {
+              setFile(chosen);
+              setAbsent(null);
+            }}
           />
         )}
         {roster && <RosterPreview roster={roster} maxHeight="32vh" isStale={preview.isStale} />}
@@ -66,6 +74,17 @@ export function SyncDialog({ course, onClose }: Props) {
           <Issued course={course} invitations={result.invitations} onClose={onClose} />
         ) : (
           <>
+            {absentCount > 0 && (
+              <Radio.Group
+                label={t('sync.absent', { count: absentCount })}
+                value={absent}
+                onChange={setAbsent}
+                required
+              >
+                <Radio value="remove" label={t('sync.remove')} mt="xs" />
+                <Radio value="keep" label={t('sync.keep')} mt="xs" />
+              </Radio.Group>
+            )}
             <Refusal error={preview.error ?? synced.error} />
             <Group justify="space-between" align="flex-end">
               <InviteField value={invite} onChange={setInvite} />
@@ -73,7 +92,10 @@ export function SyncDialog({ course, onClose }: Props) {
                 onClose={onClose}
                 type="submit"
                 loading={synced.fetching || preview.isStale}
-                disabled={!roster?.rows.some(({ outcome }) => outcome !== 'refused')}
+                disabled={
+                  !roster?.rows.some(({ outcome }) => outcome !== 'refused') ||
+                  (absentCount > 0 && absent === null)
+                }
               >
                 {t('sync.does')}
               </DialogButtons>

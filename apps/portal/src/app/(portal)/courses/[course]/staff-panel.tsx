@@ -7,6 +7,7 @@ import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { Section } from '@/parts/section';
 import { Tag } from '@/parts/tag';
+import { useViewer } from '@/session/session';
 import { SetCourseStaffMutation } from '../../../../graphql/teaching';
 import { RemoveButton } from './members-panel';
 
@@ -24,6 +25,7 @@ export function StaffPanel({
   onChanged: () => void;
 }) {
   const t = useTranslations('courses.staff');
+  const viewer = useViewer();
   const [draft, setDraft] = useState<{ user: string; role: string } | null>(null);
   const [{ error, fetching }, appoint] = useMutation(SetCourseStaffMutation);
   const close = () => {
@@ -48,7 +50,9 @@ export function StaffPanel({
         <Group key={user} gap="xs" mt="xs">
           <Text size="sm">{displayName ? `${displayName} (${user})` : user}</Text>
           <Tag color="blue">{t(role)}</Tag>
-          {mayManage && <RemoveButton user={user} onRemove={onRemove} />}
+          {mayManage && !(viewer.role === 'member' && viewer.name === user) && (
+            <RemoveButton user={user} onRemove={onRemove} />
+          )}
         </Group>
       ))}
       {draft && (
