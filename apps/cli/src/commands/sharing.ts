@@ -73,7 +73,7 @@ function renderSharing({ drvm, owner, isPrivate, access, shares }: SharingView):
       'Owner',
       owner ??
         (isPrivate
-          ? 'none; it stays private'
+          ? 'none; only administrators and those it is shared with reach it'
           : 'none; the whole department can use it, restricted members only with a share'),
     ],
     ['Your access', access],

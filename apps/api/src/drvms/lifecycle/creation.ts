@@ -20,6 +20,7 @@ import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../state/container-spec.js';
 import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.repository.js';
 import { noImage } from '../state/drvm-image.js';
+import { NOBODY } from '../state/drvm-owner.js';
 import type { PlacedMember } from './drvm-batch.js';
 
 /** The statement that stores planned DRVMs; the database function documents its checks. */
@@ -111,7 +112,8 @@ export class Creation {
           applications: input.applications,
           environment: input.environment,
           accounts: input.accounts === 'shared' ? undefined : input.accounts,
-          ownerId: owner?.id,
+          // Everybody who may use a guest is root in it, so it is never open unasked.
+          ownerId: owner?.id ?? (vm && NOBODY),
           ...(onDemand && { onDemand }),
           ...(replicate && { replicate }),
         },
@@ -231,7 +233,7 @@ export class Creation {
             request: request as Prisma.JsonObject,
             tenant: this.tenant,
             owner: owner ?? null,
-            isPrivate: owner !== undefined,
+            isPrivate: request.ownerId !== undefined,
             slices,
           }),
         };

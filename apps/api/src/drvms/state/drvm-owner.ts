@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import type { Drvm } from '../../gen/client.js';
 
-/** Stands for an owner who is gone. The DRVM stays private. */
-const NOBODY = '00000000-0000-0000-0000-000000000000';
+/** Stands for the owner of a private DRVM that has none. */
+export const NOBODY = '00000000-0000-0000-0000-000000000000';
 
 /** What nodes and backups record, so that a DRVM is still private when it is adopted or restored. */
 export function recordedOwnerId({
