@@ -154,6 +154,7 @@ function importedServerTests() {
     await press('Save as an image');
     await page.getByLabel('Name of the image').fill('prepared');
     await page.getByLabel('Accept a guest without an agent').check();
+    await page.getByLabel('Keep the homes').check();
     await inspect('capture');
     await submit();
     await page.locator('[role=status][data-state=succeeded]').last().waitFor();

@@ -75,8 +75,10 @@ describeOnNodes('The default image', 1, () => {
     expect(await sh('df -BG --output=size / | tail -n 1 | tr -dc 0-9')).toBe('2');
   });
 
-  test('becomes a template, whose copies have its files, and their own host keys and machine id', async () => {
-    const original = await sh(`sudo sh -e <<'END'\n${PREPARE}\nEND\necho unsynced >lesson; ${IDENTITY}`);
+  test('becomes a template, whose copies have its files but for the homes, and their own host keys and machine id', async () => {
+    const original = await sh(
+      `sudo sh -e <<'END'\n${PREPARE}\nEND\necho unsynced | sudo tee /opt/lesson >private; ${IDENTITY}`,
+    );
     expect(await warningOf('image capture course lab')).toBeUndefined();
     await drvs('drvm stop lab --force');
     await drvs(
@@ -84,7 +86,7 @@ describeOnNodes('The default image', 1, () => {
     );
     await drvs('drvm create copy --template aula --tenant fisica');
     await until('its agent responds', async () => (await guests('copy'))[0].hasAgent);
-    const copy = await sh(`${IDENTITY} lesson`, 'guest1', 'copy');
+    const copy = await sh(`${IDENTITY} /opt/lesson; test ! -e private`, 'guest1', 'copy');
     expect(copy).toMatch(/^\w{32}\n[\w-]{36}\nunsynced\n$/);
     for (const line of original.trim().split('\n')) expect(copy).not.toContain(line);
   });

@@ -268,6 +268,8 @@ export const PoolDiskMethods = {
     params: CopyOfGuest.extend({ part: DiskPart.or(z.literal('all')), disk: DiskNumber.default(1) }),
     result: z.object({}),
   },
+  /** Removes people's files from a copy. `isEmptied` is false if its homes cannot be found or read. */
+  'guest.emptyHomes': { params: CopyOfGuest, result: z.object({ isEmptied: z.boolean() }) },
   'guest.removeCopy': { params: CopyOfGuest, result: z.object({}) },
 } as const;
 export const PoolDisksOwner = z.object({

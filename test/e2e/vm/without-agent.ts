@@ -108,7 +108,10 @@ export function withoutAgentTests() {
 
   test('becomes an image only as it is, which leaves no copy in the pool', async () => {
     await expect(drvs('image capture prepared lab')).rejects.toThrow('would share its host keys');
-    expect(await drvs('image capture prepared lab --as-is')).toMatchObject({ disk: { diskBus: 'sata' } });
+    await expect(drvs('image capture prepared lab --as-is')).rejects.toThrow('cannot be left out');
+    expect(await drvs('image capture prepared lab --as-is --with-homes')).toMatchObject({
+      disk: { diskBus: 'sata' },
+    });
     expect(globSync(`${stack.data}/pool/drvms/*/work/**/*.qcow2`)).toEqual([]);
     await expect(create(`${SMALL} --image prepared`, 'copy')).rejects.toThrow('needs 2 GiB of disk');
   });

@@ -59,22 +59,25 @@ export function registerImage(program: Command, shell: Shell): void {
 
   image
     .command('capture')
-    .description("make an image of a guest's disk; each copy gets its own host keys and machine id")
+    .description(
+      "make an image of a guest's disk, with empty homes; each copy gets its own host keys and machine id",
+    )
     .argument('<name>', 'the name of the new image')
     .argument('<drvm>')
     .argument('[guest]', 'its name', 'guest1')
     .option('--as-is', 'accept a guest without an agent, whose copies keep its host keys and machine id')
+    .option('--with-homes', 'keep the files of /home, /root and /tmp, for everybody who uses the image')
     .addOption(noWait())
     .action(
       async (
         name: string,
         from: string,
         guest: string,
-        { asIs, wait }: { asIs?: boolean; wait: boolean },
+        { wait, ...options }: { asIs?: boolean; withHomes?: boolean; wait: boolean },
       ) => {
         await showCreated(
           shell,
-          await shell.api.post('/images/capture', { body: { name, from, guest, asIs } }),
+          await shell.api.post('/images/capture', { body: { name, from, guest, ...options } }),
           wait,
         );
       },

@@ -20,6 +20,8 @@ import { vmSpecOf } from '../state/vm-spec.js';
 type PoolMethod = keyof typeof PoolDiskMethods;
 
 const CHANGE_TIMEOUT_MS = 270_000;
+/** A copy is kept no longer. */
+const EMPTY_HOMES_TIMEOUT_MS = 15 * 60_000;
 const SizeChunk = z.object({ sizeBytes: z.number().optional() });
 
 /** Reaches the disks of a `vm` DRVM: through its primary while it runs, and otherwise through a node of its pool. It checks no rights. */
@@ -70,6 +72,15 @@ export class GuestDisks {
         (error: Error) => bytes.destroy(error),
       );
     });
+  }
+
+  /** @returns false if the homes in that copy cannot be found or read */
+  async emptyHomes(drvm: DrvmRow, copy: CopyOfGuest, signal: AbortSignal): Promise<boolean> {
+    const result = await this.#callPool(drvm, 'guest.emptyHomes', copy, {
+      signal,
+      timeoutMs: EMPTY_HOMES_TIMEOUT_MS,
+    });
+    return PoolDiskMethods['guest.emptyHomes'].result.parse(result).isEmptied;
   }
 
   /** A copy that cannot be removed now expires. */

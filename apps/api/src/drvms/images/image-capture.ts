@@ -10,6 +10,7 @@ export const Capture = z.object({
   drvmId: z.string(),
   guest: z.string(),
   asIs: z.boolean(),
+  withHomes: z.boolean().default(false),
   hardware: GuestHardware,
 });
 type Capture = z.infer<typeof Capture>;
@@ -24,7 +25,7 @@ export class ImageCapture {
 
   /** @returns warnings */
   async run(
-    { drvmId, guest, asIs }: Capture,
+    { drvmId, guest, asIs, withHomes }: Capture,
     upload: (bytes: AsyncIterable<Uint8Array>) => Promise<void>,
     signal: AbortSignal,
   ): Promise<string[]> {
@@ -47,6 +48,15 @@ export class ImageCapture {
             msg`${guest} has no agent, so its copies would share its host keys and machine id`,
             {
               hint: 'Install cloud-init in it and restart it; or remove those yourself, and capture it as it is (--as-is).',
+            },
+          );
+        }
+        if (!withHomes && !(await this.disks.emptyHomes(drvm, copy, signal))) {
+          throw new DrvsError(
+            'StateConflict',
+            msg`the homes of ${guest} cannot be left out of the image, because they are not in a root file system of ext2, ext3 or ext4 that the node can read`,
+            {
+              hint: 'Remove what is private yourself, and capture it with its homes (--with-homes). The node needs e2fsprogs.',
             },
           );
         }

@@ -61,6 +61,10 @@ export const CaptureImage = NewImage.omit({ tenant: true })
       .boolean()
       .optional()
       .describe('Accept a guest without an agent, whose copies keep its host keys and machine id'),
+    withHomes: z
+      .boolean()
+      .optional()
+      .describe('Keep the files of /home, /root and /tmp, which everybody who uses the image can then read'),
   })
   .meta({ example: { name: 'course', from: 'lab' } });
 export type CaptureImage = z.infer<typeof CaptureImage>;

@@ -108,7 +108,7 @@ export class ImagesService {
 
   async capture(
     actor: Actor,
-    { name, from, guest = 'guest1', asIs = false }: CaptureImage,
+    { name, from, guest = 'guest1', asIs = false, withHomes = false }: CaptureImage,
   ): Promise<OperationView> {
     requirePermission(actor, 'image:write');
     const drvm = await this.database.as(actor, async (tx) => {
@@ -120,7 +120,7 @@ export class ImagesService {
     const tenant = await this.#ownerOf(actor, { name, tenant: drvm.tenantId });
     const work = await this.#workOf({ name }, tenant, { kind: 'import' }, `${drvm.name}/${guest}`);
     const hardware = hardwareOf({ ...vmSpecOf(drvm), cdrom: false });
-    return this.#start(actor, { ...work, capture: { drvmId: drvm.id, guest, asIs, hardware } });
+    return this.#start(actor, { ...work, capture: { drvmId: drvm.id, guest, asIs, withHomes, hardware } });
   }
 
   async pull(actor: Actor, request: PullImage): Promise<OperationView> {

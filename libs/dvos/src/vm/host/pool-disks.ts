@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import {
+  type CopyOfGuest,
   type DiskCopy,
   DrvsError,
   guestName,
@@ -25,6 +26,7 @@ import {
   notFrozen,
   type RunScript,
 } from '../disks/disk-set.js';
+import { emptyHomes } from '../disks/empty-homes.js';
 import { changeSnapshot, listSnapshots, neverBooted } from '../disks/snapshots.js';
 import { diskSizesOf, noSuchGuest, parseGuestRecords } from '../record.js';
 import { jailedCommand, RUN_TIMEOUT_MS, toolsFolder } from './jails.js';
@@ -83,14 +85,17 @@ export class PoolDisks {
       whileFrozen: (work: () => Promise<void>) => work().then(() => []),
       powerOff: async () => {},
     };
+    const stemOf = ({ guest, copy }: CopyOfGuest): string =>
+      `${copyFolder(copy)}/${guestName(diskOf(guest).number)}`;
     return {
       'guest.listSnapshots': () => listSnapshots(disks),
       'guest.snapshot': (request) => this.#changes.run(drvmId, () => changeSnapshot(stopped, request)),
       'guest.copyDisk': ({ guest, copy }) =>
         this.#copies.advance(copy, run, (folder) => copyStopped(diskOf(guest), folder, poolFolder)),
+      'guest.emptyHomes': async (copy) => ({ isEmptied: await emptyHomes(run, stemOf(copy)) }),
       'guest.removeCopy': ({ copy }) => removeCopy(run, copy).then(() => ({})),
       'guest.readCopy': async ({ guest, copy, part, disk }) => {
-        const stem = `${copyFolder(copy)}/${guestName(diskOf(guest).number)}`;
+        const stem = stemOf({ guest, copy });
         const path = stem + (part === 'firmware' ? '.firmware' : diskNames(disk).at(-1)!.ending);
         const sizeBytes = await sizeOf(run, path);
         await context.chunk({ sizeBytes: part === 'all' ? 0 : sizeBytes });

@@ -89,7 +89,13 @@ function CaptureDialog({ drvm, onClose }: DialogProps): ReactNode {
       what={t('what')}
       does={t('does')}
       act={async ({ text, isChecked }) => {
-        const input = { name: text('name'), from: drvm.id, guest: text('guest'), asIs: isChecked('asIs') };
+        const input = {
+          name: text('name'),
+          from: drvm.id,
+          guest: text('guest'),
+          asIs: isChecked('asIs'),
+          withHomes: isChecked('withHomes'),
+        };
         const { data, error } = await capture({ input });
         return { error, operationId: data?.captureImage.id };
       }}
@@ -97,6 +103,7 @@ function CaptureDialog({ drvm, onClose }: DialogProps): ReactNode {
     >
       <TextInput name="name" label={t('name')} required data-autofocus />
       <GuestField drvm={drvm} />
+      <Checkbox name="withHomes" label={t('withHomes')} description={t('withHomesHint')} />
       {drvm.image && <Checkbox name="asIs" label={t('asIs')} description={t('asIsHint')} />}
     </FormDialog>
   );
