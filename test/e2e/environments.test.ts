@@ -2,6 +2,7 @@
 import { exec, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { program } from '../../libs/dvos/src/host/programs.js';
@@ -94,6 +95,25 @@ describeAsRoot('A software environment', () => {
       expect(Number(uid)).toBeGreaterThan(1_000);
       expect(root).not.toMatch(/\b(home|root|var|run|opt|sys)\b/);
       expect([write, mode]).toEqual(['refused', '755']);
+    });
+
+    test("lets a package's build code reach only the allowed sources", async () => {
+      let requests = 0;
+      await using other = createServer((_, response) => response.end(String(++requests))).listen(
+        0,
+        '127.0.0.1',
+      );
+      await once(other, 'listening');
+      const host = `127.0.0.1:${other.address().port}`;
+      const code = `import socket, urllib.request
+assert socket.socket().connect_ex(('127.0.0.1', ${other.address().port})) != 0
+urllib.request.urlopen('http://${host}/')`;
+      await channel.publish({ name: 'curious', version: '1', code });
+      const request = { name: 'curious', tenant: 'fisica', packages: ['python=0.3', 'pip::curious'] };
+      const { error } = await operate(stack, 'POST', 'environments', request);
+      expect(error.message).toContain(`not allowed to reach ${host}`);
+      expect(error.hint).toContain('environments.sourceHosts');
+      expect(requests).toBe(0);
     });
 
     test('is read-only, and hides the other environments', async () => {
