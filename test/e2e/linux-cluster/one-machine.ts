@@ -1,6 +1,7 @@
 // A linux DRVM over three nodes, used as one machine.
 import { expect, jest, test } from '@jest/globals';
 import { labTestWith } from '../../support/lab.js';
+import { testWith } from '../../support/requirements.js';
 import { SLOW_MS, sh, succeeded, untilNoTasks } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
@@ -35,12 +36,21 @@ export function oneMachineTests() {
     expect(await sh('ls hung-up')).toEqual(succeeded('hung-up\n'));
   });
 
+  testWith('parallel')(
+    'GNU parallel runs in its caller’s task, and its clean-up keeps the inputs',
+    async () => {
+      const script =
+        'echo a >input.a; parallel --trc {}.out --cleanup cp {} /tmp/copy ::: input.a; cat input.a /tmp/copy';
+      expect((await sh(script)).stdout).toBe('a\na\n');
+    },
+  );
+
   labTestWith('parallel')(
-    'GNU parallel uses every node',
+    'GNU parallel uses every node when it is given their list',
     async () => {
       // No job ends before all three run.
       const job = 'touch job.{}; until test -e job.1 -a -e job.2 -a -e job.3; do sleep 0.1; done; nodes -c';
-      const { code, stdout } = await sh(`parallel '${job}' ::: 1 2 3 | sort`);
+      const { code, stdout } = await sh(`parallel --slf /etc/drvs/sshloginfile '${job}' ::: 1 2 3 | sort`);
       expect({ code, stdout }).toEqual({ code: 0, stdout: 'node1\nnode2\nnode3\n' });
     },
     SLOW_MS,

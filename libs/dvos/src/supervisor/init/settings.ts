@@ -22,16 +22,18 @@ const PRRTE = {
 export const GUEST_ENVIRONMENT = {
   OMPI_MCA_mca_base_param_files: `/home/.openmpi/mca-params.conf,${FOLDER}/openmpi.conf,/etc/openmpi/openmpi-mca-params.conf`,
   ...Object.fromEntries(Object.entries(PRRTE).map(([name, value]) => [`PRTE_MCA_${name}`, value])),
-  PARALLEL: `--sshloginfile ${FOLDER}/sshloginfile`,
   PARALLEL_SSH: REMOTE_SHELL,
 };
+
+/** The options of GNU parallel for all nodes of the DRVM, which a stored job may have in its environment. */
+const PARALLEL_ON_ALL_NODES = `--sshloginfile ${FOLDER}/sshloginfile`;
 
 /** In a job, they use only the job's tasks. Undefined removes a variable. @param hostFile lists those, for an Open MPI that does not ask Slurm */
 export const jobLauncherEnvironment = (
   env: Readonly<Record<string, string>>,
   hostFile?: string,
 ): Record<string, string | undefined> => ({
-  ...(env.PARALLEL === GUEST_ENVIRONMENT.PARALLEL && { PARALLEL: undefined }),
+  ...(env.PARALLEL === PARALLEL_ON_ALL_NODES && { PARALLEL: undefined }),
   ...(hostFile && { OMPI_MCA_orte_default_hostfile: hostFile, PRTE_MCA_prte_default_hostfile: hostFile }),
 });
 
