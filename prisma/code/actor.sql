@@ -55,19 +55,17 @@ CREATE FUNCTION grants_of(person UUID) RETURNS TABLE ("id" UUID, "access" TEXT) 
     FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person AND s."drvm_id" IS NOT NULL
 $$;
 
--- Whether a person may run programs in a DRVM now. False for a user who no longer exists.
-CREATE FUNCTION may_use_drvm(person UUID, drvm UUID) RETURNS BOOLEAN
-LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
-BEGIN
-  RETURN EXISTS (SELECT FROM "app_user" u, "drvm" d
-    WHERE u."id" = person AND d."id" = may_use_drvm.drvm AND NOT u."disabled" AND coalesce(u."expires_at" > now(), true)
-      AND (u."role" = 'supra-admin' OR u."tenant_id" = d."tenant_id" AND (
-        u."role" = 'tenant-admin' OR u."role" = 'member' AND (
-          NOT (d."is_private" OR u."restricted")
-          OR EXISTS (SELECT FROM grants_of(person) g WHERE g."id" = may_use_drvm.drvm AND g."access" <> 'view')))));
-END $$;
+-- The DRVM if the person may run programs in it now, and otherwise no row. PostgreSQL inlines a function that returns a set.
+CREATE FUNCTION usable_drvm(person UUID, drvm UUID) RETURNS SETOF UUID LANGUAGE sql STABLE AS $$
+  SELECT d."id" FROM "app_user" u, "drvm" d
+  WHERE u."id" = person AND d."id" = usable_drvm.drvm AND NOT u."disabled" AND coalesce(u."expires_at" > now(), true)
+    AND (u."role" = 'supra-admin' OR u."tenant_id" = d."tenant_id" AND (
+      u."role" = 'tenant-admin' OR u."role" = 'member' AND (
+        NOT (d."is_private" OR u."restricted")
+        OR EXISTS (SELECT FROM grants_of(u."id") g WHERE g."id" = d."id" AND g."access" <> 'view'))))
+$$;
 
--- Wakes the API processes when the result of `may_use_drvm` may have changed.
+-- Wakes the API processes when the result of `usable_drvm` may have changed.
 CREATE FUNCTION announce_access() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   PERFORM pg_notify('drvs_access', '');

@@ -21,7 +21,8 @@ it('a roster that lacks students is imported only after a choice, and its links 
   const api = await show(<SyncDialog course={{ id: 'c', name: 'redes' }} onClose={() => {}} />, {
     api: { syncCourse },
   });
-  await user.upload(await waitFor(() => screen.getByLabelText(/CSV/)), new File(['ana'], 'roster.csv'));
+  await user.click(await screen.findByRole('button', { name: 'Paste addresses instead' }));
+  await fill(screen.getByRole('textbox'), 'ana@uni.example');
   const remove = await screen.findByRole('radio', { name: /^Remove them/ });
   expect([button('Update the roster').disabled, saved.mock.calls]).toEqual([true, []]);
   await user.click(remove);

@@ -7,16 +7,14 @@ DROP POLICY only_granted ON group_member;
 
 SET LOCAL check_function_bodies = off;
 
-CREATE OR REPLACE FUNCTION may_use_drvm(person UUID, drvm UUID) RETURNS BOOLEAN
-LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
-BEGIN
-  RETURN EXISTS (SELECT FROM "app_user" u, "drvm" d
-    WHERE u."id" = person AND d."id" = may_use_drvm.drvm AND NOT u."disabled" AND coalesce(u."expires_at" > now(), true)
-      AND (u."role" = 'supra-admin' OR u."tenant_id" = d."tenant_id" AND (
-        u."role" = 'tenant-admin' OR u."role" = 'member' AND (
-          NOT (d."is_private" OR u."restricted")
-          OR EXISTS (SELECT FROM grants_of(person) g WHERE g."id" = may_use_drvm.drvm AND g."access" <> 'view')))));
-END $$;
+CREATE OR REPLACE FUNCTION usable_drvm(person UUID, drvm UUID) RETURNS SETOF UUID LANGUAGE sql STABLE AS $$
+  SELECT d."id" FROM "app_user" u, "drvm" d
+  WHERE u."id" = person AND d."id" = usable_drvm.drvm AND NOT u."disabled" AND coalesce(u."expires_at" > now(), true)
+    AND (u."role" = 'supra-admin' OR u."tenant_id" = d."tenant_id" AND (
+      u."role" = 'tenant-admin' OR u."role" = 'member' AND (
+        NOT (d."is_private" OR u."restricted")
+        OR EXISTS (SELECT FROM grants_of(u."id") g WHERE g."id" = d."id" AND g."access" <> 'view'))))
+$$;
 
 CREATE OR REPLACE FUNCTION announce_access() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

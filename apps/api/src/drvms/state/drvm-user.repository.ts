@@ -17,12 +17,12 @@ export const drvmUserRepository = {
     const rows = await tx.$queryRaw<{ id: string }[]>`
       WITH standing AS MATERIALIZED (
         SELECT p.drvm_id, p.user_id, p.name, d.request ->> 'accounts' = 'site' AS is_site,
-          NOT may_use_drvm(p.user_id, p.drvm_id) AS has_left
+          NOT EXISTS (SELECT FROM usable_drvm(p.user_id, p.drvm_id)) AS has_left
         FROM drvm_user p JOIN drvm d ON d.id = p.drvm_id WHERE d.id <> ALL ((SELECT closed_drvms())::uuid[])
       ), wanted AS MATERIALIZED (
         SELECT drvm_id, user_id, has_left, CASE WHEN NOT has_left THEN false
-          WHEN is_site THEN EXISTS (SELECT FROM app_user u WHERE u.site_account = s.name AND may_use_drvm(u.id, s.drvm_id))
-          ELSE may_use_drvm((SELECT u.id FROM app_user u WHERE u.name = s.name), s.drvm_id) END AS has_namesake
+          WHEN is_site THEN EXISTS (SELECT FROM app_user u, usable_drvm(u.id, s.drvm_id) WHERE u.site_account = s.name)
+          ELSE EXISTS (SELECT FROM app_user u, usable_drvm(u.id, s.drvm_id) WHERE u.name = s.name) END AS has_namesake
         FROM standing s
       )
       UPDATE drvm_user p SET left_at = CASE WHEN w.has_left THEN coalesce(p.left_at, now()) END, has_namesake = w.has_namesake
