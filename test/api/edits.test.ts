@@ -93,10 +93,10 @@ test('an element of an array is submitted again alone', async () => {
   expect(submitted).toEqual([['--mem=1G'], ['--array=3', '--mem=1G'], ['--array=4-6%2', '--mem=1G']]);
 });
 
-test('an environment is built under a name in use only with `replace`', async () => {
+test('an environment is built under a name in use only with `replace`, and keeps packages added since its base', async () => {
   const version = {
     id: randomUUID(),
-    requested: ['R'],
+    requested: ['numpy'],
     packages: [],
     variables: [],
     kernels: [],
@@ -115,7 +115,7 @@ test('an environment is built under a name in use only with `replace`', async ()
     code: 'AlreadyExists',
     field: 'name',
   });
-  expect(await rest('POST', 'environments', { ...request, replace: true })).toMatchObject({
-    kind: 'environment.build',
-  });
+  const { id } = await rest('POST', 'environments', { ...request, replace: true, base: [] });
+  const { params } = await started.database.unrestricted.operation.findUniqueOrThrow({ where: { id } });
+  expect(params.requested.map(({ spec }) => spec)).toEqual(['numpy', 'pandas']);
 });

@@ -45,8 +45,8 @@ export class CourseEnvironmentService {
     const course = await this.courses.find(actor, reference, 'teach');
     requireNotOver(course);
     requireEnvironmentKind(drvmRequestOf(course).dvos);
-    const list = await this.environments.read(software);
     const name = await ownNameOf(this.database.unrestricted, course);
+    const list = await this.environments.readEdited(course.tenantId, name, software);
     return this.environments.startBuild(actor, {
       name,
       tenant: course.tenant,

@@ -14,14 +14,14 @@ const tenant = z.string().max(100).optional().describe("By name or id; by defaul
 export const EnvironmentQuery = PageQuery.extend({ tenant });
 export type EnvironmentQuery = z.infer<typeof EnvironmentQuery>;
 
+const Packages = z.array(z.string().max(1_000)).max(MAX_ENVIRONMENT_PACKAGES).optional();
 const SOFTWARE = {
-  packages: z
-    .array(z.string().max(1_000))
-    .max(MAX_ENVIRONMENT_PACKAGES)
-    .optional()
-    .describe(
-      'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, and pip::NAME is a package of pip',
-    ),
+  packages: Packages.describe(
+    'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, and pip::NAME is a package of pip',
+  ),
+  base: Packages.describe(
+    'The requested packages that `packages` is an edit of. Later changes by others then stay',
+  ),
   file: z
     .base64()
     .max(Math.ceil((MAX_FILE_KIB * 1024) / 3) * 4, 'an environment file has at most 128 KiB')

@@ -23,6 +23,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
+import { mergeEdits } from '../../platform/graphql/merge-edits.js';
 import { noticeFields } from '../../platform/http/error-summary.js';
 import { keyset } from '../../platform/http/paging.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
@@ -85,6 +86,16 @@ export class EnvironmentsService {
     });
   }
 
+  /** As `read`, with the edits since `base` applied to the environment's current packages. */
+  async readEdited(tenantId: string, name: string, { base, ...software }: Software): Promise<PackageList> {
+    if (!base || !software.packages) return this.read(software);
+    const current = await this.database.unrestricted.environmentVersion.findFirst({
+      where: { environment: { tenantId, name } },
+      orderBy: { number: 'desc' },
+    });
+    return this.read({ packages: mergeEdits(current?.requested ?? base, base, software.packages) });
+  }
+
   async list(actor: Actor, query: EnvironmentQuery): Promise<Page<EnvironmentView>> {
     requirePermission(actor, 'image:read');
     const page = keyset(query, 'id', 'asc', z.uuid());
@@ -132,7 +143,7 @@ export class EnvironmentsService {
       name,
       tenant,
       courseId: null,
-      list: await this.read(software),
+      list: await this.readEdited(tenant.id, name, software),
       isNew: !replace,
     });
   }

@@ -37,6 +37,9 @@ export function RepositoryPanel() {
   const { location, passwordFile, nextRunAt } = repository.data.backupRepository;
   const stored = settings.data.settings.find(({ key }) => key === SCHEDULE)?.value ?? 'null';
   const schedule = JSON.parse(stored) as Record<string, string | number> | null;
+  const saved = JSON.parse(
+    settings.data.settings.find(({ key }) => key === 'backup.repository')?.value ?? 'null',
+  ) as Record<string, string> | null;
   const editButton = (part: NonNullable<typeof edited>) =>
     role === 'supra-admin' && (
       <Button size="compact-sm" variant="light" onClick={() => setEdited(part)}>
@@ -82,9 +85,9 @@ export function RepositoryPanel() {
           fields={{
             location: { defaultValue: location, required: true },
             password: SECRET,
-            accessKeyId: {},
+            accessKeyId: { defaultValue: saved?.accessKeyId },
             secretAccessKey: SECRET,
-            region: {},
+            region: { defaultValue: saved?.region },
           }}
           act={(values) => setRepository({ input: { location, ...values } })}
           onClose={refresh}

@@ -136,6 +136,7 @@ function EnvironmentDialog({ action, environment, onClose }: Asked & { onClose: 
         name: environment?.name ?? values.text('name'),
         tenant: environment?.tenant ?? (values.text('tenant') || null),
         replace: !!environment,
+        base: environment?.requested,
         ...software,
       },
     });

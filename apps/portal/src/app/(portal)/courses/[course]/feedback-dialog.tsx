@@ -35,7 +35,11 @@ export function FeedbackDialog({
     const address = `${BASE_PATH}/api/v1/courses/${course}/assignments/${assignment}/feedback/${encodeURIComponent(user)}/files`;
     const error =
       files('files').length > 0 && (await ask('POST', address, batchOf(pickedFiles(files('files'))).body));
-    return error ? { error } : give({ course, assignment, user, input: { comment: raw('comment') } });
+    if (error) return { error };
+    const comment = raw('comment');
+    // An untouched comment must not replace one that another marker has written meanwhile.
+    const isEdited = comment !== (feedback?.comment ?? '') || (!feedback && files('files').length === 0);
+    return isEdited ? give({ course, assignment, user, input: { comment } }) : {};
   };
   return (
     <FormDialog title={t('title', { name: users.join(', ') })} does={t('does')} act={act} onClose={onClose}>

@@ -29,6 +29,7 @@ export function SoftwarePanel({ course, mayTeach }: { course: string; mayTeach: 
   );
   const [, build] = useMutation(BuildCourseEnvironmentMutation);
   const [asked, setAsked] = useState<'build' | 'log'>();
+  const [base, setBase] = useState<string[]>();
   if (!data) return null;
   const { environment, operation } = data.courseEnvironment;
   const close = (): void => {
@@ -36,7 +37,10 @@ export function SoftwarePanel({ course, mayTeach }: { course: string; mayTeach: 
     refresh();
   };
   const act = async (values: FormValues) => {
-    const response = await build({ course, input: (await softwareOf(values)) ?? { packages: [] } });
+    const response = await build({
+      course,
+      input: { ...((await softwareOf(values)) ?? { packages: [] }), base },
+    });
     return { error: response.error, operationId: response.data?.buildCourseEnvironment.id };
   };
   return (
@@ -50,7 +54,14 @@ export function SoftwarePanel({ course, mayTeach }: { course: string; mayTeach: 
             </Button>
           )}
           {mayTeach && (
-            <Button size="xs" variant="default" onClick={() => setAsked('build')}>
+            <Button
+              size="xs"
+              variant="default"
+              onClick={() => {
+                setBase(environment?.requested ?? []);
+                setAsked('build');
+              }}
+            >
               {t(environment ? 'change' : 'add')}
             </Button>
           )}
