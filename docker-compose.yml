@@ -57,6 +57,7 @@ services:
     environment:
       DATABASE_URL: postgresql://drvs:${POSTGRES_PASSWORD}@postgres:5432/drvs
       REDIS_URL: redis://redis:6379
+      TZ: ${TZ:-UTC}
       HOST: 0.0.0.0
       PORT: "3000"
       DRVS_LINK_PORT: ${DRVS_LINK_PORT:-3004}

@@ -219,17 +219,26 @@ describe('leases', () => {
     (await api.admin.post('/drvms/aula/start')).expect(202);
   });
 
-  it('delete the files when they were kept long enough, and nothing on the word of a clock that jumped once', async () => {
+  it('do not end on the word of a clock that jumped once', async () => {
     const loop = api.app.get(LeaseLoop);
     await loop.check(new Date());
     await loop.check(new Date(Date.now() + 400 * 86_400_000));
     await loop.check(new Date());
     expect((await api.admin.get<LeaseView>('/drvms/aula/lease')).expect(200).state).toBe('active');
-    await later(86_400 + 60);
-    await settlesAs('stopped');
-    await later(86_400 + 7_200);
-    await until('aula is deleted', async () => (await api.admin.get('/drvms/aula')).status === 404);
-    expect(await events()).toContain('lease.files-deleted');
+  });
+
+  it('include the whole local day of an end that is given as a date, also in an imported table', async () => {
+    const year = new Date().getFullYear() + 1;
+    const set = await api.admin.send<LeaseView>('PUT', '/drvms/aula/lease', { endsAt: `${year}-01-14` });
+    expect(new Date(set.expect(200).endsAt)).toEqual(new Date(year, 0, 14, 23, 59, 59, 999));
+    (await api.admin.send('PUT', '/drvms/aula/lease', { endsAt: `${year}-02-30` })).expect(400);
+    const body = { cpu: 0.1, memoryMiB: 200 };
+    (await api.admin.post('/templates', { name: 'dated', tenant: 'fisica', body })).expect(201);
+    const file = Buffer.from(`name,lease\nana,${year}-01-14`).toString('base64');
+    const lines = { file, dryRun: true, timeZone: 'America/Argentina/Buenos_Aires' };
+    expect(
+      (await api.admin.post<ImportView>('/templates/dated/import', lines)).expect(200).rows,
+    ).toMatchObject([{ values: { leaseEndsAt: `${year}-01-15T02:59:59.999Z` } }]);
   });
 
   it('keep the terms that a change does not mention', async () => {

@@ -415,8 +415,9 @@ describe('a hand-out', () => {
     expect(await members('nap')).toMatchObject([{ collection: { outcome: 'missing' } }]);
 
     await command('resume');
-    (await teacher.post(`/courses/nap/hand-outs/${id}/retry`)).expect(200);
-    expect((await delivered('nap', id)).delivered).toBe(1);
+    await until('it is delivered', () =>
+      db().handOutDelivery.count({ where: { handOutId: id, state: 'delivered' } }),
+    );
     await command('stop');
   });
 
@@ -648,6 +649,15 @@ describe('a course quota', () => {
 });
 
 describe('the end of a course', () => {
+  test('includes the whole local day of a date, as a deadline does', async () => {
+    const year = new Date().getFullYear() + 1;
+    const { course } = await create('dated', people('d1'), { endsAt: `${year}-01-14` });
+    const assignment = { name: 'tp', path: '/home', dueAt: `${year}-01-14` };
+    const { dueAt } = (await teacher.post('/courses/dated/assignments', assignment)).expect(201);
+    const end = new Date(year, 0, 14, 23, 59, 59, 999).toISOString();
+    expect([course.endsAt, dueAt]).toEqual([end, end]);
+  });
+
   test('stops its DRVMs and keeps their files, and an extension undoes it', async () => {
     await create('term', people('n1', 'n2'));
     (

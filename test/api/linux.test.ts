@@ -10,6 +10,7 @@ import { SilentPrimaries } from '../../apps/api/src/orchestration/failure/silent
 import { UnparkLoop } from '../../apps/api/src/orchestration/plans/unpark-loop.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
+import { testWith } from '../support/requirements.js';
 
 const TEST_MS = 240_000;
 const MIB = 1 << 20;
@@ -75,6 +76,7 @@ const FULL_QUEUE = {
 async function containerCall(agent, drvmId, method, params) {
   if (method in FULL_QUEUE) return FULL_QUEUE[method](params);
   if (method === 'process.list') return tasks;
+  if (method.startsWith('archive.')) return { files: 0, bytes: 0, pieces: [] };
   if (method === 'pool.usage') return { usedBytes: homeBytes };
   if (method === 'home.move') {
     const homeEpoch = agent.specs.get(drvmId).homeEpoch + 1;
@@ -841,7 +843,7 @@ test(
   TEST_MS,
 );
 
-test(
+testWith('restic')(
   'the end of a lease keeps the folder in the pool until the retention period is over',
   async () => {
     const [agent] = await nodes('n1');

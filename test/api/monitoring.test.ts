@@ -139,7 +139,9 @@ describe('drvs doctor', () => {
     expect(of('agent', 'node3')).toMatchObject({ status: 'failed', detail: 'it is down' });
     expect(of('ports', 'node1')).toMatchObject({ status: 'ok', detail: 'it reaches node2 by TCP and UDP' });
     expect(of('ports', 'node2')?.detail).toBe('it does not reach node1 at 127.0.0.1:20001 (timed-out)');
-    expect(of('backups', 'cluster')?.detail).toBe('none within 2 days of the control plane, physics~aula');
+    expect(of('backups', 'cluster')?.detail).toBe(
+      'DRVMs have no backup schedule, and there is none within 2 days of the control plane, physics~aula',
+    );
     expect(findings.filter(({ status, remedy }) => (status === 'ok') !== (remedy === null))).toEqual([]);
   }, 60_000);
 
@@ -153,7 +155,13 @@ describe('drvs doctor', () => {
     const manifest = { createdAt: new Date().toISOString() };
     for (const drvmId of [null, (await tx.drvm.findFirstOrThrow()).id])
       await tx.backup.create({ data: { id: crypto.randomUUID(), drvmId, isForeign: false, manifest } });
+    expect(await checkBackups(tx, inDays(1))).toMatchObject({
+      status: 'warning',
+      detail: 'DRVMs have no backup schedule',
+    });
+    await tx.setting.create({ data: { key: 'backup.schedule', value: { cron: '@yearly' } } });
     const backups = await Promise.all([1, 3].map((days) => checkBackups(tx, inDays(days))));
+    await tx.setting.delete({ where: { key: 'backup.schedule' } });
     await tx.backup.deleteMany();
     expect(backups.map(({ status }) => status)).toEqual(['ok', 'warning']);
   });

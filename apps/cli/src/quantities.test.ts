@@ -5,7 +5,7 @@ describe('amounts as people write them', () => {
   test('an expiry is a duration or a future date', () => {
     const before = Date.now();
     expect(parseExpiry('3600s').getTime()).toBeGreaterThanOrEqual(before + 3_600_000);
-    expect(parseExpiry('15/07/2127')).toEqual(new Date(2127, 6, 15));
+    expect(parseExpiry('15/07/2127')).toEqual(new Date(2127, 6, 15, 23, 59, 59, 999));
     expect(() => parseExpiry('2020-01-01')).toThrow('is in the past');
     expect(() => parseExpiry('01/07/2127')).toThrow('ambiguous');
   });

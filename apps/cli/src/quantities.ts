@@ -1,8 +1,10 @@
 /** Lists of amounts on the command line, and amounts and times as they are printed. */
 import {
+  looksLikeDate,
   parseCpu,
   parseDiskGiB,
   parseDurationSeconds,
+  parseEnd,
   parseInstant,
   parseMemoryMiB,
   parseNetworkMbps,
@@ -15,11 +17,13 @@ const MIB = 2 ** 20;
 /** An option's date or time, as the API takes it. */
 export const parseTime = (text: string): string => parseInstant(text).toISOString();
 
-/** A duration from now, or a future date. A date has a year and a separator, or slashes, which no duration has. */
+/** A date includes the whole local day. */
+export const parseEndTime = (text: string): string => parseEnd(text).toISOString();
+
+/** A duration from now, or a future date, which is included. */
 export function parseExpiry(text: string): Date {
-  if (!/\d{4}[-/.]\d|[-/., ]\d{4}\b|\d\/\d/.test(text))
-    return new Date(Date.now() + parseDurationSeconds(text) * 1000);
-  const at = parseInstant(text);
+  if (!looksLikeDate(text)) return new Date(Date.now() + parseDurationSeconds(text) * 1000);
+  const at = parseEnd(text);
   if (at.getTime() > Date.now()) return at;
   throw usage(
     `${formatInstant(at.toISOString())} is in the past`,

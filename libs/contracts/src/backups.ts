@@ -212,8 +212,34 @@ export const BackupRepositoryView = z.object({
     .array(z.string())
     .meta({ description: 'The ids of the restic snapshots that the last scan could not read' }),
   nextRunAt: z.iso.datetime().nullable(),
+  scheduled: z.enum(['all', 'control-plane', 'nothing']).optional().meta({
+    description: 'What the runs back up. Until a schedule is chosen, it is the control plane, daily',
+  }),
 });
 export type BackupRepositoryView = z.infer<typeof BackupRepositoryView>;
+
+export const FinalBackupView = z.object({
+  id: z.uuid(),
+  drvm: z.string(),
+  tenant: z.string(),
+  course: z.string().nullable(),
+  deletedAt: z.iso.datetime(),
+  keptUntil: z.iso.datetime(),
+  files: Count,
+  bytes: Count.meta({ description: 'Before compression' }),
+});
+export type FinalBackupView = z.infer<typeof FinalBackupView>;
+
+export const ExpiryNoticeView = z.object({
+  kind: z.enum(['ending', 'ended', 'deleted']),
+  drvm: z.string().nullable().meta({ description: 'Null in the notice of a course to its teachers' }),
+  course: z.string().nullable(),
+  at: z.iso.datetime().meta({
+    description: 'By kind: the end of the lease, the deletion, or the removal of the final backup',
+  }),
+  backup: z.uuid().nullable().meta({ description: 'The id of the final backup of a deleted DRVM' }),
+});
+export type ExpiryNoticeView = z.infer<typeof ExpiryNoticeView>;
 
 export const SnapshotView = z.object({
   name: z.string(),

@@ -49,6 +49,7 @@ export const EVENT_DATA = {
   'home.moved': [],
   'image.created': ['by', 'image'],
   'image.deleted': ['by', 'image'],
+  'lease.deletion-blocked': ['cause'],
   'lease.ended': ['until'],
   'lease.ending': ['until'],
   'lease.extended': ['by', 'until'],

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { InputError, parseInstant } from './index.js';
+import { InputError, parseEnd, parseInstant, parseStart } from './index.js';
 
 const zone = process.env.TZ;
 beforeAll(() => {
@@ -25,6 +25,23 @@ test.each([
   '14/07/2027 24:00',
 ])('%s is local midnight on 15 July', (text) =>
   expect(parseInstant(text)).toEqual(new Date('2027-07-15T00:00+02:00')),
+);
+
+const BUENOS_AIRES = 'America/Argentina/Buenos_Aires';
+
+test.each([
+  ['2027-01-14', undefined, '2027-01-14T00:00+01:00', '2027-01-14T23:59:59.999+01:00'],
+  ['2027-01-14', BUENOS_AIRES, '2027-01-14T00:00-03:00', '2027-01-14T23:59:59.999-03:00'],
+  ['14/01/2027', 'UTC', '2027-01-14T00:00Z', '2027-01-14T23:59:59.999Z'],
+  ['14 Jan 2027 UTC', BUENOS_AIRES, '2027-01-14T00:00Z', '2027-01-14T23:59:59.999Z'],
+  ['2027-01-14 08:00', BUENOS_AIRES, '2027-01-14T08:00-03:00', '2027-01-14T08:00-03:00'],
+  ['2027-12', 'Asia/Kolkata', '2027-12-01T00:00+05:30', '2027-12-31T23:59:59.999+05:30'],
+  // Days of 25 hours, and one without a midnight.
+  ['2027-10-31', undefined, '2027-10-31T00:00+02:00', '2027-10-31T23:59:59.999+01:00'],
+  ['2025-04-05', 'America/Santiago', '2025-04-05T00:00-03:00', '2025-04-05T23:59:59.999-04:00'],
+  ['2025-09-07', 'America/Santiago', '2025-09-07T01:00-03:00', '2025-09-07T23:59:59.999-03:00'],
+])('%s in the zone %s starts at %s and ends at %s', (text, zone, start, end) =>
+  expect([parseStart(text, zone), parseEnd(text, zone)]).toEqual([new Date(start), new Date(end)]),
 );
 
 test.each([

@@ -4,7 +4,7 @@ import { type Localizable, msg } from '@drvs/contracts/localizable';
 import { InputError, MAX_VALUE_LENGTH, quoted } from './input-error.js';
 import { plain } from './spelling.js';
 
-type Day = [year: number, month: number, day: number];
+type Day = [year: number, month: number | undefined, day: number | undefined];
 interface Clock {
   sinceMidnightMs: number;
   /** East of UTC; null for local time. */
@@ -61,22 +61,41 @@ const refused = (
  * midnight. An ISO date without a time is the exception: it is midnight UTC, as in ECMAScript.
  * @throws InputError
  */
-export function parseInstant(text: string): Date {
+export const parseInstant = (text: string): Date => parseTime(text, 'instant');
+
+/** As `parseInstant`, but every date is the beginning of the local day. @param zone the local one, if not this process's */
+export const parseStart = (text: string, zone?: string): Date => parseTime(text, 'start', zone);
+
+/** As `parseStart`, but a date, a month or a year is its last millisecond, so that a deadline includes all of it. */
+export const parseEnd = (text: string, zone?: string): Date => parseTime(text, 'end', zone);
+
+/** A date has a year and a separator, or slashes, which no duration has. */
+export const looksLikeDate = (text: string): boolean => /\d{4}[-/.]\d|[-/., ]\d{4}\b|\d\/\d/.test(text);
+
+function parseTime(text: string, role: 'instant' | 'start' | 'end', zone?: string): Date {
   if (text.length > MAX_VALUE_LENGTH) throw refused('NotATime', text, 'is not a date or time');
   const words = plain(text)
     .toLowerCase()
     .replace(/ \([^()]*\)$/, '');
   const time = CLOCK.exec(words)?.groups;
   const date = words.replace(CLOCK, ' ');
-  const utc = time === undefined && /^\d{4}(-\d\d){0,2}$| (utc|gmt)$/.test(date);
+  const utc =
+    time === undefined &&
+    (/ (utc|gmt)$/.test(date) || (role === 'instant' && /^\d{4}(-\d\d){0,2}$/.test(date)));
   const [year, month, day] = dayOf(date.replace(utc ? / (utc|gmt)$/ : /$/, ''), text);
-  const midnight = new Date(new Date(0).setUTCFullYear(year, month - 1, day));
-  if (midnight.getUTCMonth() !== month - 1 || midnight.getUTCDate() !== day)
+  const midnight = new Date(new Date(0).setUTCFullYear(year, (month ?? 1) - 1, day ?? 1));
+  if (midnight.getUTCMonth() !== (month ?? 1) - 1 || midnight.getUTCDate() !== (day ?? 1))
     throw refused('ImpossibleTime', text, 'is not a day of the calendar', 'Check the day and the month.');
-  if (time === undefined) return utc ? midnight : localTime(midnight.getTime());
+  if (time === undefined) {
+    const beginningOf = (wallMs: number): number => (utc ? wallMs : firstLocalTime(wallMs, zone));
+    if (role !== 'end') return new Date(beginningOf(midnight.getTime()));
+    const next =
+      day === undefined ? new Date(0).setUTCFullYear(year, month ?? 12, 1) : midnight.getTime() + DAY_MS;
+    return new Date(beginningOf(next) - 1);
+  }
   const { sinceMidnightMs, offsetMs } = clockOf(time, text);
   const wallMs = midnight.getTime() + sinceMidnightMs;
-  return offsetMs === null ? onlyLocalTime(wallMs, text) : new Date(wallMs - offsetMs);
+  return offsetMs === null ? onlyLocalTime(wallMs, text, zone) : new Date(wallMs - offsetMs);
 }
 
 function dayOf(date: string, text: string): Day {
@@ -95,9 +114,9 @@ function dayOf(date: string, text: string): Day {
     throw refused('AmbiguousTime', text, 'is ambiguous: its year has two digits');
   if (Number.isNaN(year) || known > 2 || parts.length !== known + 1)
     throw refused('NotATime', text, 'is not a date or time');
+  if (named !== undefined) return [year, named, small[0]];
+  if (isYear(parts[0])) return [year, small[0], small[1]];
   const [first = 1, second = 1] = small;
-  if (named !== undefined) return [year, named, first];
-  if (isYear(parts[0])) return [year, first, second];
   if (parts.length !== 3 || !isYear(parts[2])) throw refused('NotATime', text, 'is not a date or time');
   if (first > 12 || first === second) return [year, second, first];
   if (second > 12 || first === 0 || second === 0) return [year, first, second];
@@ -137,14 +156,29 @@ function clockOf(time: Record<string, string | undefined>, text: string): Clock 
   return { sinceMidnightMs, offsetMs: sign === '-' ? -offsetMs : offsetMs };
 }
 
-/** @param wallMs what the local clock shows, counted as if it were UTC */
-const localTime = (wallMs: number): Date => new Date(new Date(wallMs).toISOString().slice(0, -1));
+/** East of UTC. */
+function offsetAt(ms: number, timeZone?: string): number {
+  if (timeZone === undefined) return -new Date(ms).getTimezoneOffset() * MINUTE_MS;
+  const shown = new Date(ms).toLocaleString('en', { timeZone, timeZoneName: 'longOffset' });
+  const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(shown) ?? [];
+  return (sign === '-' ? -1 : 1) * (Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS);
+}
 
-/** When the clocks change, a local time occurs twice or not at all. */
-function onlyLocalTime(wallMs: number, text: string): Date {
-  const offsetAt = (ms: number): number => -new Date(ms).getTimezoneOffset() * MINUTE_MS;
-  const offsets = new Set([offsetAt(wallMs - DAY_MS), offsetAt(wallMs + DAY_MS)]);
-  const fitting = [...offsets].filter((offset) => offsetAt(wallMs - offset) === offset);
+/**
+ * When the clocks change, a local time occurs twice or not at all.
+ * @param wallMs what the local clock shows, counted as if it were UTC
+ */
+function offsetsOf(wallMs: number, zone?: string): number[] {
+  const offsets = new Set([offsetAt(wallMs - DAY_MS, zone), offsetAt(wallMs + DAY_MS, zone)]);
+  return [...offsets].filter((offset) => offsetAt(wallMs - offset, zone) === offset);
+}
+
+/** A skipped time is the moment at which the clocks change. */
+const firstLocalTime = (wallMs: number, zone?: string): number =>
+  wallMs - (offsetsOf(wallMs, zone)[0] ?? offsetAt(wallMs - DAY_MS, zone));
+
+function onlyLocalTime(wallMs: number, text: string, zone?: string): Date {
+  const fitting = offsetsOf(wallMs, zone);
   const hint = 'Add its offset from UTC, such as +01:00.';
   if (fitting.length === 0) throw refused('ImpossibleTime', text, 'is skipped when the clocks change', hint);
   if (fitting.length > 1) throw refused('AmbiguousTime', text, 'occurs twice when the clocks change', hint);

@@ -8,7 +8,7 @@ export {
   parseMemoryMiB,
   parseNetworkMbps,
 } from './amounts.js';
-export { parseInstant } from './dates.js';
+export { looksLikeDate, parseEnd, parseInstant, parseStart } from './dates.js';
 export { InputError } from './input-error.js';
 export { parseNumber, parsePercent, parseWholeNumber } from './numbers.js';
 export { parseSources, withSources } from './port-sources.js';

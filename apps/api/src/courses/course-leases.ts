@@ -1,15 +1,15 @@
 /** A course's end is the lease of each of its DRVMs. The lease loop stops them, and deletes them after the keep period. */
 
-import { hasOfflineFiles } from '@drvs/contracts';
+import { capabilitiesOf } from '@drvs/contracts';
 import { keepAndIdleColumns, LeaseTerms } from '../drvms/placement/lease-request.js';
 import { leaseRepository } from '../drvms/state/lease.repository.js';
 import { marksBehind } from '../drvms/state/lease-warnings.js';
 import type { Transaction } from '../platform/database/database.js';
 import type { CourseRow } from './course.repository.js';
 
-/** Unless the template has an idle action: a DRVM that nobody uses must leave room for the others. Only one in a storage pool takes hand-outs while it is suspended. */
+/** Unless the template has an idle action: a DRVM that nobody uses must leave room for the others. A suspension ends no program. */
 const defaultIdle = ({ dvos }: { dvos?: string }) =>
-  ({ idleAction: hasOfflineFiles(dvos) ? 'suspend' : 'stop', idleAfterSeconds: 3_600 }) as const;
+  ({ idleAction: capabilitiesOf(dvos).pooledFiles ? 'suspend' : 'stop', idleAfterSeconds: 3_600 }) as const;
 
 const warningsPassed = (endsAt: Date): number | null => marksBehind((endsAt.getTime() - Date.now()) / 1000);
 

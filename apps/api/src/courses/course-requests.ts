@@ -5,6 +5,7 @@ import { LeaseExtension, LeaseTerms } from '../drvms/placement/lease-request.js'
 import { NewLink } from '../identity/links/links.service.js';
 import { Name } from '../identity/tenants/tenants.service.js';
 import { RosterColumns } from '../identity/users/roster-table.js';
+import { EndTime } from '../platform/http/instant.js';
 import { PageQuery } from '../platform/http/paging.js';
 import { TableFile } from '../platform/http/table-file.js';
 
@@ -121,7 +122,7 @@ export type CourseQuota = z.infer<typeof CourseQuota>;
 
 export const StaffChoice = z.strictObject({ role: StaffRole });
 
-export const Due = z.strictObject({ dueAt: z.iso.datetime({ offset: true }) });
+export const Due = z.strictObject({ dueAt: EndTime });
 
 export const NewAssignment = z.strictObject({
   name: Name,

@@ -1,7 +1,7 @@
 import { DrvsError, type ErrorCode } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
-import type { DrvmRow } from '../drvms/state/drvm-view.js';
+import { type DrvmRow, findDrvm } from '../drvms/state/drvm-view.js';
 import type { HandOut } from '../gen/client.js';
 import { Database } from '../platform/database/database.js';
 import { errorSummary } from '../platform/http/error-summary.js';
@@ -9,6 +9,7 @@ import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { Recurring } from '../platform/jobs/recurring.js';
 import { RecurringService } from '../platform/jobs/recurring-service.js';
+import { suspendedError } from '../platform/resources/suspended-error.js';
 import { type Call, DrvmVisits, VISITS_AT_ONCE } from './drvm-visits.js';
 import { handOutRepository } from './hand-out.repository.js';
 import { type HandedOutFile, putFile } from './put-file.js';
@@ -44,12 +45,14 @@ export class HandOutLoop extends RecurringService {
     while ((await this.#dueDrvms()).length > 0 && (await this.session.alone('hand-outs', deliver, stop)));
   }
 
-  /** Nothing is delivered after a course's end; an extension resumes it. */
+  /** Nothing is delivered after a course's end; an extension resumes it. A start or a resume ends the wait for a retry. */
   async #dueDrvms(): Promise<string[]> {
     const rows = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
       SELECT d.drvm_id::text AS id FROM hand_out_delivery d JOIN hand_out h ON h.id = d.hand_out_id
         JOIN course c ON c.id = h.course_id
-      WHERE d.state = 'pending' AND coalesce(d.retry_at <= ${new Date()}, true) AND coalesce(c.ends_at > now(), true)
+      WHERE d.state = 'pending' AND coalesce(c.ends_at > now(), true) AND (coalesce(d.retry_at <= ${new Date()}, true)
+        OR EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.drvm_id AND o.kind = 'drvm.start' AND o.state = 'succeeded'
+          AND o.ended_at > d.retry_at - make_interval(secs => ${RETRY_AFTER_MS / 1000}::float8)))
       ORDER BY d.retry_at NULLS FIRST, h.created_at LIMIT ${DELIVERIES_PER_ROUND}`;
     return [...new Set(rows.map(({ id }) => id))];
   }
@@ -65,6 +68,12 @@ export class HandOutLoop extends RecurringService {
       });
       for (const handOut of handOuts) {
         const outcome = await putAll(call, drvm, await filesOf(handOut), handOut.replace, signal);
+        // A suspension that cut the delivery off is no failure of the hand-out.
+        if (outcome.state === 'failed' && drvm.suspendedAt === null) {
+          const suspending = { drvmId, kind: 'drvm.suspend', endedAt: null };
+          if (await unrestricted.operation.count({ where: suspending })) throw suspendedError(drvm.name);
+          refuseSuspended(await findDrvm(unrestricted, drvmId));
+        }
         await handOutRepository.reviseDeliveries(unrestricted, { drvmId, handOutId: handOut.id }, outcome);
       }
     };

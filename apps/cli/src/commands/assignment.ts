@@ -1,7 +1,7 @@
 import { AssignmentView } from '@drvs/contracts';
 import { Command } from 'commander';
 import { usage } from '../failure.js';
-import { formatInstant, parseTime } from '../quantities.js';
+import { formatInstant, parseEndTime } from '../quantities.js';
 import { Shell } from '../shell.js';
 import { archiveName, batchOf, download, outcomeOf } from './course-files.js';
 import { COURSE } from './course-roster.js';
@@ -18,7 +18,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
 
   command('create', "hand out files, and copy each person's folder at the deadline")
     .argument('[files...]', 'handed out into the folder')
-    .requiredOption('--due <time>', 'the deadline', parseTime)
+    .requiredOption('--due <time>', 'the deadline', parseEndTime)
     .option('--folder <path>', 'in each DRVM (default: /home/ASSIGNMENT)')
     .action(
       async (
@@ -92,7 +92,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
     'move the deadline for one person and their team, or for all whose copy has no feedback yet',
   )
     .argument('[user]')
-    .requiredOption('--due <time>', 'the new deadline', parseTime)
+    .requiredOption('--due <time>', 'the new deadline', parseEndTime)
     .action(
       async (
         course: string,

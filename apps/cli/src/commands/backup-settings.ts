@@ -23,7 +23,10 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
       ],
       ['Backups', String(view.backups)],
       ['Unreadable', view.unreadableSnapshots?.join(', ') || 'none'],
-      ['Next run', view.nextRunAt ?? 'not scheduled'],
+      [
+        'Next run',
+        `${view.nextRunAt ?? 'not scheduled'}${view.scheduled === 'control-plane' ? ' (only the control plane)' : ''}`,
+      ],
     ]);
 
   repository
@@ -95,7 +98,9 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
       }
       shell.result((setting?.value ?? null) as Schedule | null, (now) =>
         now === null
-          ? 'no scheduled backups\n'
+          ? setting?.isDefault
+            ? 'the control plane is backed up daily; DRVMs have no schedule\n'
+            : 'no scheduled backups\n'
           : `${now.cron} (${now.timeZone}); keeps the last ${now.keepLast}, ${now.keepDaily} daily, ${now.keepWeekly} weekly, ${now.keepMonthly} monthly\n`,
       );
     });

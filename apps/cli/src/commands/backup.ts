@@ -6,6 +6,7 @@ import { bodyOf, Exit, Failure, usage } from '../failure.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerBackupSettings } from './backup-settings.js';
+import { registerFinalBackups } from './final-backups.js';
 import { noWait } from './no-wait.js';
 import { parseNodes } from './placement-options.js';
 import { noteWarnings } from './warnings.js';
@@ -65,6 +66,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     });
 
   registerRestore(backup, shell);
+  registerFinalBackups(backup, shell);
 
   backup
     .command('delete')

@@ -13,7 +13,7 @@ import { Failure, usage } from '../failure.js';
 import { readInputFile } from '../input-file.js';
 import { faultsOf } from '../output/import-report.js';
 import { onOneLine, renderTable } from '../output/table.js';
-import { formatInstant, parseTime } from '../quantities.js';
+import { formatInstant, parseEndTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 export const COURSE = 'its name, or DEPARTMENT~NAME';
@@ -98,7 +98,7 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
       .requiredOption('--template <template>', 'the template of its DRVMs')
       .option('--tenant <tenant>', "the department (default: your own, or the template's)")
       .option('--teams', "one DRVM for each team in the roster's column `team` or `group`")
-      .option('--until <time>', "its end (default: that of the template's lease)", parseTime)
+      .option('--until <time>', "its end (default: that of the template's lease)", parseEndTime)
       .option('--keep <duration>', 'how long to keep its files after the end', parseDurationSeconds),
   ).action((name: string, options: CreateOptions) => {
     const { template, tenant, teams: perTeam, until: endsAt, keep: keepSeconds } = options;

@@ -3,7 +3,7 @@ import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
-import { formatInstant, formatMs, parseTime } from '../quantities.js';
+import { formatInstant, formatMs, parseEndTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerCourseFiles } from './course-files.js';
 import { registerCoursePeople } from './course-people.js';
@@ -56,7 +56,7 @@ export function registerCourse(program: Command, shell: Shell): void {
     .command('extend')
     .description('move the end of a course and of its leases; this also reopens a course that has ended')
     .argument('<course>', COURSE)
-    .option('--until <time>', 'the new end', parseTime)
+    .option('--until <time>', 'the new end', parseEndTime)
     .addOption(
       new Option('--by <duration>', 'extend it by this duration, such as 14d')
         .argParser(parseDurationSeconds)

@@ -20,7 +20,11 @@ export function registerImport(drvm: Command, shell: Shell): void {
       const bytes = await readInputFile(shell, file, MAX_TABLE_BYTES);
       const report = await shell.api.post('/templates/{template}/import', {
         template,
-        body: { file: bytes.toString('base64'), dryRun },
+        body: {
+          file: bytes.toString('base64'),
+          dryRun,
+          timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone,
+        },
       });
       reportImport(shell, report, render);
     });

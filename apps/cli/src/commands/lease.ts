@@ -3,7 +3,7 @@ import type { LeaseView } from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { formatInstant, formatMs, parseTime } from '../quantities.js';
+import { formatInstant, formatMs, parseEndTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 type Lease = RouteBody<'put', '/drvms/{drvm}/lease'>;
@@ -31,7 +31,7 @@ export function registerLease(drvm: Command, shell: Shell): void {
     .description('show, change, extend or remove the lease of a DRVM; what is not mentioned stays')
     .argument('<drvm>')
     .option('--for <duration>', 'lease duration from now, such as 30d', parseDurationSeconds)
-    .option('--until <time>', 'end time of the lease', parseTime)
+    .option('--until <time>', 'end time of the lease', parseEndTime)
     .option('--keep <duration>', 'how long to keep its files after the lease ends', parseDurationSeconds)
     .option('--idle <action>', 'action when idle: stop:2h, suspend:2h, shrink:30m, notify:1d or none')
     .addOption(
@@ -110,6 +110,7 @@ function factsOf(lease: LeaseView): [string, string | null][] {
     ['From', formatInstant(lease.startsAt)],
     ['Until', formatInstant(lease.endsAt)],
     ['Files until', filesUntil && formatInstant(filesUntil)],
+    ['Not deleted', lease.keptBecause ?? null],
     ['Files kept for', `${formatMs(lease.keepSeconds * 1000)} after the end`],
     ['When idle', idleAction && `${idleAction} after ${formatMs((idleAfterSeconds ?? 0) * 1000)}`],
     ['Idle since', lease.idleSince],

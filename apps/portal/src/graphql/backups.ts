@@ -13,6 +13,7 @@ export const BackupsQuery = graphql(`
         readBytes
         jobs
         isScheduled
+        keptUntil
         isForeign
         state
         damage
@@ -31,6 +32,20 @@ export const BackupRepositoryQuery = graphql(`
       location
       passwordFile
       nextRunAt
+      scheduled
+    }
+  }
+`);
+
+export const FinalBackupsQuery = graphql(`
+  query FinalBackups {
+    finalBackups {
+      id
+      drvm
+      tenant
+      deletedAt
+      keptUntil
+      bytes
     }
   }
 `);

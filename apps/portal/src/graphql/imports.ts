@@ -25,8 +25,8 @@ export const ImportPeopleMutation = graphql(`
 `);
 
 export const ImportDrvmsMutation = graphql(`
-  mutation ImportDrvms($template: String!, $file: String!, $dryRun: Boolean!) {
-    importDrvmFile(template: $template, file: $file, dryRun: $dryRun) {
+  mutation ImportDrvms($template: String!, $file: String!, $dryRun: Boolean!, $timeZone: String) {
+    importDrvmFile(template: $template, file: $file, dryRun: $dryRun, timeZone: $timeZone) {
       noticeTexts
       rows {
         line

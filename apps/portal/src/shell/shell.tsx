@@ -12,6 +12,7 @@ import Link from '@/parts/link';
 import { Menu, MenuItem, MenuLabel } from '@/parts/menu';
 import { useViewer } from '@/session/session';
 import { AlertBell } from './alert-bell';
+import { ExpiryNotices } from './expiry-notices';
 import { HelpLink } from './help-link';
 import { Kiosk, useKiosk } from './kiosk';
 import { Logo } from './logo';
@@ -139,6 +140,7 @@ export function Shell({ children }: { children: ReactNode }) {
       <AppShell.Main id="content">
         <ViewAsBanner />
         <SiteNotices />
+        <ExpiryNotices />
         {children}
       </AppShell.Main>
     </AppShell>

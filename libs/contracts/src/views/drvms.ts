@@ -130,6 +130,10 @@ export const LeaseView = z.object({
   filesUntil: Timestamp.nullable().describe(
     'When its files are deleted; null while the lease is active or on hold',
   ),
+  keptBecause: z
+    .string()
+    .optional()
+    .describe('Why the DRVM is not deleted although that is due: it has no complete, verified backup'),
   isHeld: z
     .boolean()
     .optional()

@@ -7,6 +7,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
+import { DEFAULT_SCHEDULE, scheduledSubjects } from '../repository/active-schedule.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
 
 /** Ends what a request asks of restic. */
@@ -25,14 +26,18 @@ export class BackupRepositoryService {
   async show(actor: Actor): Promise<BackupRepositoryView> {
     requirePermission(actor, 'setting:read');
     const { location, passwordFile } = await this.catalog.repository(requestTimeout());
-    const { nextRunAt, unreadableSnapshots } = await this.catalog.state();
+    const { schedule, nextRunAt, unreadableSnapshots } = await this.catalog.state();
+    const scheduled = await scheduledSubjects(this.database.unrestricted);
+    // The scheduler takes a moment to notice that a schedule has been chosen.
+    const isOutdated = schedule === DEFAULT_SCHEDULE && scheduled !== 'control-plane';
     const backups = await this.database.unrestricted.backup.count();
     return {
       location,
       passwordFile,
       backups,
       unreadableSnapshots,
-      nextRunAt: nextRunAt?.toISOString() ?? null,
+      nextRunAt: isOutdated ? null : (nextRunAt?.toISOString() ?? null),
+      scheduled,
     };
   }
 

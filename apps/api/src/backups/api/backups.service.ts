@@ -59,14 +59,14 @@ export class BackupsService {
   async create(
     actor: Actor,
     { drvm: reference, verify }: NewBackup,
-    isScheduled = false,
+    purpose: Pick<BackupWork, 'isScheduled' | 'keptUntil' | 'finalFor'> = {},
   ): Promise<OperationView> {
     requirePermission(actor, reference === undefined ? 'setting:write' : 'drvm:write');
     const id = reference === undefined ? null : (await this.drvms.resolve(actor, reference)).id;
     return this.#start(actor, 'backup.create', async (tx) => {
       const drvm = id === null ? null : await lockForBackup(tx, id);
       await refuseSecondBackup(tx, id);
-      const params = { verify, isScheduled, isControlPlane: drvm === null };
+      const params = { verify, isScheduled: false, ...purpose, isControlPlane: drvm === null };
       if (drvm === null)
         return { kind: 'backup.create', subject: CONTROL_PLANE, tenantId: null, drvmId: null, params };
       return {

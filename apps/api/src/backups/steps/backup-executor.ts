@@ -19,6 +19,7 @@ import { unconfirmedRestore } from '../../platform/database/restore-detection.js
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { exportControlPlane } from '../control-plane/control-plane.js';
+import { DEFAULT_RETENTION, scheduledSubjects } from '../repository/active-schedule.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
 import type { Restic } from '../repository/restic.js';
 import { expiredBackups, lapsedBackups } from '../repository/retention.js';
@@ -193,6 +194,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     if (work.backup === undefined && (await unconfirmedRestore(this.database.unrestricted)))
       return { result: { removed: [] }, skipped: 'retention is on hold until `drvs recovery confirm`' };
     const policy = await this.settings.get('backup.schedule');
+    const isDefault = (await scheduledSubjects(this.database.unrestricted)) === 'control-plane';
     const inUse = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
       SELECT params ->> 'backup' AS id FROM operation
       WHERE state IN ('queued', 'running') AND kind IN ('drvm.restore', 'drvm.import', 'backup.verify')`;
@@ -205,6 +207,10 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       if (work.backup !== undefined) return [work.backup];
       return [
         ...(policy ? expiredBackups(backups, policy) : []),
+        ...expiredBackups(
+          backups.filter(({ kind }) => isDefault && kind === 'control-plane'),
+          DEFAULT_RETENTION,
+        ),
         ...lapsedBackups(backups, new Date()),
       ].filter(isFree);
     });

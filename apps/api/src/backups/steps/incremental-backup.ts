@@ -48,7 +48,8 @@ export async function backUpChanges(
     return await writeChanges(restic, about, parent, source, step.storeProgress());
   };
   try {
-    return await write(await catalog.parentFor(about.drvm!.id));
+    // The backup before a deletion relies on no earlier copy of a file.
+    return await write(step.work.finalFor ? undefined : await catalog.parentFor(about.drvm!.id));
   } catch (error) {
     if (!(error instanceof UnreadableSnapshot)) throw error;
     // A repository that is away says nothing about the previous backup.

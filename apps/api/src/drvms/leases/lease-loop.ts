@@ -9,9 +9,11 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
 import { DrvmCommandsService } from '../lifecycle/drvm-commands.service.js';
 import { ResizeService } from '../resize/resize.service.js';
 import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
+import { deletionTimeOf } from '../state/lease-warnings.js';
 import { isIdle, QuietWatch } from './idle.js';
 import {
   type DrvmFacts,
@@ -20,6 +22,7 @@ import {
   type LeaseEffect,
   readLeaseClock,
 } from './lease-machine.js';
+import { sendLeaseNotices } from './lease-notices.js';
 import { shrunkTo } from './shrink.js';
 
 const POLL_INTERVAL_MS = 5_000;
@@ -39,13 +42,16 @@ const WITH_DRVM = {
     },
   },
 } satisfies Prisma.LeaseInclude;
-type LeaseRow = Prisma.LeaseGetPayload<{ include: typeof WITH_DRVM }>;
+export type LeaseRow = Prisma.LeaseGetPayload<{ include: typeof WITH_DRVM }>;
+/** Gets the leases whose keep period is over, at each check until their DRVMs are gone. */
+type Deleter = (due: LeaseRow[], nowMs: number, held: AbortSignal) => Promise<void>;
 
 /** Checks the leases and does what `evaluateLease` decides, in one API process at a time, by the database's clock. */
 @Injectable()
 export class LeaseLoop extends RecurringService {
   readonly #logger = new Logger('Leases');
   readonly #quiet = new QuietWatch();
+  #deleter: Deleter | undefined;
   protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.check(), this.#logger);
 
   constructor(
@@ -53,8 +59,14 @@ export class LeaseLoop extends RecurringService {
     private readonly session: LedgerSession,
     private readonly commands: DrvmCommandsService,
     private readonly resizes: ResizeService,
+    private readonly settings: SettingsService,
   ) {
     super();
+  }
+
+  /** A deletion needs a backup, and backups are a higher layer. */
+  registerDeleter(deleter: Deleter): void {
+    this.#deleter = deleter;
   }
 
   /** @param now the database's time, but in tests */
@@ -67,6 +79,7 @@ export class LeaseLoop extends RecurringService {
         orderBy: { endsAt: 'asc' },
         take: MAX_LEASES_PER_CHECK,
       });
+      const due: LeaseRow[] = [];
       // The DRVMs are read by a second statement, and one may have been deleted in between.
       for (const lease of leases.filter(({ drvm }) => drvm !== null)) {
         for (const effect of evaluateLease(
@@ -76,11 +89,17 @@ export class LeaseLoop extends RecurringService {
           isSure && !lease.isHeld,
         )) {
           held.throwIfAborted();
-          await this.#carryOut(lease, effect, nowMs).catch((error: unknown) =>
-            this.#failed(lease, effect, error),
-          );
+          if (effect.do === 'delete') due.push(lease);
+          else
+            await this.#carryOut(lease, effect, nowMs).catch((error: unknown) =>
+              this.#failed(lease, effect, error),
+            );
         }
       }
+      if (!isSure) return;
+      const portalUrl = await this.settings.get('signIn.portalUrl');
+      await this.database.system((tx) => sendLeaseNotices(tx, nowMs, portalUrl));
+      if (due.length > 0) await this.#deleter?.(due, nowMs, held);
     });
   }
 
@@ -98,7 +117,11 @@ export class LeaseLoop extends RecurringService {
     return reading;
   }
 
-  async #carryOut(lease: LeaseRow, effect: LeaseEffect, nowMs: number): Promise<void> {
+  async #carryOut(
+    lease: LeaseRow,
+    effect: Exclude<LeaseEffect, { do: 'delete' }>,
+    nowMs: number,
+  ): Promise<void> {
     const { name } = lease.drvm;
     const at = new Date(nowMs);
     switch (effect.do) {
@@ -113,10 +136,10 @@ export class LeaseLoop extends RecurringService {
           },
         );
       case 'end': {
-        const until = new Date(nowMs + lease.keepSeconds * 1000).toISOString();
+        const until = deletionTimeOf(at, lease).toISOString();
         return this.#note(
           lease,
-          { state: 'ended', endedAt: at, generation: { increment: 1 } },
+          { state: 'ended', endedAt: at, keptBecause: null, generation: { increment: 1 } },
           {
             kind: 'lease.ended',
             text: `the lease of ${name} has ended: it is stopped, and its files are kept until ${until}`,
@@ -127,12 +150,6 @@ export class LeaseLoop extends RecurringService {
       case 'stop':
         await this.commands.stop(SYSTEM, lease.drvmId, null);
         return;
-      case 'delete':
-        await this.commands.remove(SYSTEM, lease.drvmId, null);
-        return this.#record(lease, {
-          kind: 'lease.files-deleted',
-          text: `the files of ${name} are being deleted: the retention period of its lease is over`,
-        });
       case 'idle-since': {
         const since = effect.atMs === null ? null : new Date(effect.atMs);
         await leaseRepository.setIdleSince(this.database.unrestricted, lease.drvmId, since);
@@ -179,10 +196,6 @@ export class LeaseLoop extends RecurringService {
     });
   }
 
-  async #record(lease: LeaseRow, words: EventWords): Promise<void> {
-    await this.database.system((tx) => recordEvent(tx, { ...aboutDrvm(lease.drvm), ...words }));
-  }
-
   /** Another operation may have begun in between: the next check does it. */
   #failed(lease: LeaseRow, effect: LeaseEffect, error: unknown): void {
     const { code, message } = DrvsError.from(error);
@@ -192,11 +205,12 @@ export class LeaseLoop extends RecurringService {
 }
 
 function factsOf(lease: Lease) {
+  const end = lease.endedAt ?? lease.endsAt;
   return {
     state: lease.state === 'ended' ? ('ended' as const) : ('active' as const),
     endsAtMs: lease.endsAt.getTime(),
     endedAtMs: lease.endedAt?.getTime() ?? null,
-    keepMs: lease.keepSeconds * 1000,
+    keepMs: deletionTimeOf(end, lease).getTime() - end.getTime(),
     idleAction: lease.idleAction as IdleAction | null,
     idleAfterMs: lease.idleAfterSeconds === null ? null : lease.idleAfterSeconds * 1000,
     idleSinceMs: lease.idleSince?.getTime() ?? null,

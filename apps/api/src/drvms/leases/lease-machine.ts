@@ -1,7 +1,7 @@
 /**
  * What becomes of a lease, as a pure function of it and the time.
  *
- *     active ──end──▶ ended ──files kept long enough──▶ (deleted with its DRVM)
+ *     active ──end──▶ ended ──files kept long enough──▶ (backed up, and deleted with its DRVM)
  *       ▲               │
  *       └──extended─────┘
  *

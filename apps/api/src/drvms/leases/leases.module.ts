@@ -9,6 +9,6 @@ import { LeasesService } from './leases.service.js';
   imports: [DrvmsModule, ReconfigureModule],
   controllers: [LeasesController],
   providers: [LeasesService, LeaseLoop],
-  exports: [LeasesService],
+  exports: [LeasesService, LeaseLoop],
 })
 export class LeasesModule {}

@@ -19,7 +19,7 @@ import {
 } from '../placement/lease-request.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { leaseRepository } from '../state/lease.repository.js';
-import { marksBehind } from '../state/lease-warnings.js';
+import { deletionTimeOf, marksBehind } from '../state/lease-warnings.js';
 
 const MAX_EXTENSIONS = 1_000;
 
@@ -109,6 +109,7 @@ export class LeasesService {
     requirePermission(actor, 'drvm:write');
     await this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
+      await lockUnlessDeleted(tx, drvm);
       const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
       if (!before) throw noLease(drvm.name);
       requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
@@ -130,7 +131,7 @@ export class LeasesService {
     requirePermission(actor, 'drvm:write');
     return this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvm.id}::uuid FOR UPDATE`;
+      await lockUnlessDeleted(tx, drvm);
       const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
       if (before) requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
       await this.#record(tx, actor, drvm, await change(tx, drvm, before));
@@ -148,6 +149,13 @@ export class LeasesService {
   }
 }
 
+/** A change of the lease would seem to save a DRVM whose deletion has begun. */
+async function lockUnlessDeleted(tx: Transaction, { id, name }: DrvmRow): Promise<void> {
+  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+  if ((await tx.operation.count({ where: { drvmId: id, kind: 'drvm.delete', endedAt: null } })) === 0) return;
+  throw new DrvsError('StateConflict', msg`${name} is being deleted`, { hint: 'See `drvs backup list`.' });
+}
+
 const keptTermsOf = ({ keepSeconds, idleAction, idleAfterSeconds }: Lease): LeaseTerms => ({
   keepSeconds,
   idleAction: (idleAction as LeaseView['idleAction']) ?? undefined,
@@ -163,8 +171,8 @@ function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { n
     state: lease.state === 'ended' ? 'ended' : 'active',
     startsAt: lease.startsAt.toISOString(),
     endsAt: lease.endsAt.toISOString(),
-    filesUntil:
-      endedAt === null || isHeld ? null : new Date(endedAt.getTime() + keepSeconds * 1000).toISOString(),
+    filesUntil: endedAt === null || isHeld ? null : deletionTimeOf(endedAt, lease).toISOString(),
+    keptBecause: (endedAt && lease.keptBecause) ?? undefined,
     isHeld,
     keepSeconds,
     idleAction: lease.idleAction as LeaseView['idleAction'],

@@ -88,6 +88,11 @@ export class DrvmCommandsService {
     return this.#command(actor, reference, generation, 'drvm.delete');
   }
 
+  /** @param confirm runs in the transaction that accepts the deletion, with the DRVM locked, and throws to refuse it */
+  removeIf(actor: Actor, id: string, confirm: (tx: Transaction) => Promise<void>): Promise<string> {
+    return this.#accept(actor, id, null, 'drvm.delete', {}, confirm);
+  }
+
   async #command(
     actor: Actor,
     reference: string,
@@ -146,12 +151,14 @@ export class DrvmCommandsService {
     generation: number | null,
     kind: LifecycleCommand,
     request: StartRequest,
+    confirm?: (tx: Transaction) => Promise<void>,
   ): Promise<string> {
     const accepting = this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
       requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
       await requireNothingUnderWay(tx, drvm.id, null);
+      await confirm?.(tx);
       if (kind === 'drvm.suspend') requireSuspendable(drvm);
       if (request.resume) requireSuspended(drvm);
       if (kind === 'drvm.start' && !request.fresh) refuseUnfinishedRestore(drvm);

@@ -1,5 +1,6 @@
 import { DrvsError, IDLE_ACTIONS } from '@drvs/contracts';
 import { z } from 'zod';
+import { EndTime, StartTime } from '../../platform/http/instant.js';
 import { marksBehind } from '../state/lease-warnings.js';
 
 const MINUTE_S = 60;
@@ -14,8 +15,8 @@ const seconds = z.int().min(MIN_LEASE_S).max(MAX_LEASE_S);
 /** How long a DRVM may be had: until a time, or for so long from its start. */
 export const LeaseTerms = z.strictObject({
   /** In the future: it is created then, in its turn. Without it: at once. */
-  startsAt: z.iso.datetime({ offset: true }).optional(),
-  endsAt: z.iso.datetime({ offset: true }).optional(),
+  startsAt: StartTime.optional(),
+  endsAt: EndTime.optional(),
   forSeconds: seconds.optional(),
   keepSeconds: z
     .int()

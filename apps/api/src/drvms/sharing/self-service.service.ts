@@ -17,6 +17,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { accessTo, personOf } from '../../platform/grants/drvm-access.js';
 import { mergeEdits } from '../../platform/graphql/merge-edits.js';
+import { deletionTimeOf } from '../state/lease-warnings.js';
 
 const MAX_HOME_DRVMS = 200;
 const MAX_AMOUNT = 1_000_000_000;
@@ -149,8 +150,8 @@ async function homeDrvms(
   return { drvms, total: first[0]?.total ?? 0 };
 }
 
-const deletionOf = ({ endsAt, endedAt, keepSeconds }: Lease): string =>
-  new Date((endedAt ?? endsAt).getTime() + keepSeconds * 1000).toISOString();
+const deletionOf = (lease: Lease): string =>
+  deletionTimeOf(lease.endedAt ?? lease.endsAt, lease).toISOString();
 
 /** Students do not see courses, so this is read without row-level security. */
 async function addCourses(tx: Transaction, drvms: HomeView['drvms']): Promise<void> {

@@ -13,6 +13,8 @@ export const BackupWork = z.object({
   isScheduled: z.boolean().optional(),
   /** The new backup is kept until this time, and then removed. */
   keptUntil: z.iso.datetime().optional(),
+  /** Of the backup before a deletion: the generation of the lease that has ended. */
+  finalFor: z.int().optional(),
   verify: z.boolean().optional(),
   ifLost: z.boolean().optional(),
   ifNewest: z.boolean().optional(),

@@ -52,6 +52,9 @@ export const leaseRepository = {
   setIdleSince: (tx: Writer, drvmId: string, idleSince: Date | null): Promise<unknown> =>
     tx.lease.updateMany({ where: { drvmId }, data: { idleSince } }),
 
+  setNotice: (tx: Writer, drvmIds: string[], notice: string): Promise<unknown> =>
+    tx.lease.updateMany({ where: { drvmId: { in: drvmIds } }, data: { notice } }),
+
   /** @returns false if the lease was changed or removed since it was read */
   async updateIfUnchanged(tx: Writer, { drvmId, generation }: Lease, data: LeaseChange): Promise<boolean> {
     return (await tx.lease.updateMany({ where: { drvmId, generation }, data })).count > 0;

@@ -2,9 +2,11 @@
 import { DrvsError, type Localizable } from '@drvs/contracts';
 import {
   InputError,
+  looksLikeDate,
   parseCpu,
   parseDiskGiB,
   parseDurationSeconds,
+  parseEnd,
   parseMemoryMiB,
   parseNetworkMbps,
   parseWholeNumber,
@@ -40,7 +42,7 @@ type Field = keyof typeof HEADERS;
 
 const listOf = ({ text }: Cell): string[] => text.split(/[,;\s]+/).filter((word) => word !== '');
 
-const PARSERS: Record<Field, (cell: Cell) => unknown> = {
+const PARSERS: Record<Field, (cell: Cell, timeZone?: string) => unknown> = {
   name: ({ text }) => text,
   // `Física` can only mean `fisica`: names have neither capitals nor accents.
   tenant: ({ text }) => suggestName(text) || text,
@@ -50,27 +52,31 @@ const PARSERS: Record<Field, (cell: Cell) => unknown> = {
   diskGiB: ({ text, unit }) => parseDiskGiB(text, { unit, allowsZero: true }),
   networkMbps: ({ text, unit }) => parseNetworkMbps(text, { unit, allowsZero: true }),
   nodes: (cell) => (/^\d+([.,]0+)?$/.test(cell.text) ? parseWholeNumber(cell.text) : listOf(cell)),
-  lease: ({ text, unit = '' }) => ({
-    forSeconds: parseDurationSeconds(/\d$/.test(text) ? text + unit : text),
-  }),
+  lease: ({ text, unit = '' }, timeZone) =>
+    looksLikeDate(text)
+      ? { endsAt: parseEnd(text, timeZone).toISOString() }
+      : { forSeconds: parseDurationSeconds(/\d$/.test(text) ? text + unit : text) },
   require: listOf,
   forbid: listOf,
   tolerate: listOf,
 };
 
-export async function readImportFile(file: string): Promise<{ rows: ImportRow[]; notices: Localizable[] }> {
+export async function readImportFile(
+  file: string,
+  timeZone?: string,
+): Promise<{ rows: ImportRow[]; notices: Localizable[] }> {
   const { rows, noticeTexts: notices } = await readTableFile(file, { headers: HEADERS, required: ['name'] });
-  return { rows: rows.map(rowOf), notices };
+  return { rows: rows.map((row) => rowOf(row, timeZone)), notices };
 }
 
-function rowOf({ line, cells, fault }: TableRow<Field>): ImportRow {
+function rowOf({ line, cells, fault }: TableRow<Field>, timeZone?: string): ImportRow {
   const refusal = ({ texts: { message, hint } }: InputError, field?: Field): DrvsError =>
     new DrvsError('InvalidInput', message, { field, hint });
   const row: ImportRow = { fields: {}, line, columns: {}, fault: fault && refusal(fault) };
   for (const [field, cell] of Object.entries(cells) as [Field, Cell][]) {
     row.columns[field] = cell.column;
     try {
-      row.fields[field] = PARSERS[field](cell);
+      row.fields[field] = PARSERS[field](cell, timeZone);
     } catch (error) {
       if (!(error instanceof InputError)) throw error;
       row.fault ??= refusal(error, field);

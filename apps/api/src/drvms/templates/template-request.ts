@@ -1,9 +1,10 @@
 import { DrvsError } from '@drvs/contracts';
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
+import { TimeZone } from '../../platform/http/instant.js';
 import { MAX_IMPORT_ROWS, TableFile } from '../../platform/http/table-file.js';
 import { NewDrvm } from '../placement/drvm-request.js';
-import { changedTerms } from '../placement/lease-request.js';
+import { changedTerms, LeaseTerms } from '../placement/lease-request.js';
 import { checkedUserData } from '../placement/user-data.js';
 
 /** What a creation takes, each of it optional: what is not said here is said when the template is used. */
@@ -11,12 +12,23 @@ const Part = NewDrvm.omit({ name: true, tenant: true, owner: true, dryRun: true,
 /** Parsed only to be checked: its defaults are not to be kept, the creation has its own. */
 export const TemplateBody = Part.partial();
 
+/** A body is stored as it was given, except that the dates of its lease become times. */
+function withLeaseTimes<Body extends Record<string, unknown> | undefined>(body: Body): Body {
+  if (!isFields(body?.lease)) return body;
+  const { startsAt, endsAt } = body.lease;
+  const given = {
+    ...(typeof startsAt === 'string' && { startsAt }),
+    ...(typeof endsAt === 'string' && { endsAt }),
+  };
+  return { ...body, lease: { ...body.lease, ...LeaseTerms.safeParse(given).data } };
+}
+
 export const NewTemplate = z.strictObject({
   name: Name,
   /** Without it: the actor's own department; for a supra-administrator, all departments. */
   tenant: z.string().max(100).optional(),
   description: z.string().max(500).default(''),
-  body: z.record(z.string(), z.unknown()),
+  body: z.record(z.string(), z.unknown()).overwrite(withLeaseTimes),
 });
 
 export const TemplateChange = z.strictObject({
@@ -24,6 +36,7 @@ export const TemplateChange = z.strictObject({
   body: z
     .record(z.string(), z.unknown())
     .optional()
+    .overwrite(withLeaseTimes)
     .describe('Only the fields to change, also within lease and ceiling; null removes a field'),
 });
 export type TemplateChange = z.infer<typeof TemplateChange>;
@@ -40,6 +53,7 @@ export const Import = z
   .strictObject({
     rows: z.array(z.record(z.string(), z.unknown())).min(1).max(MAX_IMPORT_ROWS).optional(),
     file: TableFile.optional(),
+    timeZone: TimeZone.optional().describe("Of the dates in the file. Default: the API's"),
     /** Nothing is created: each line is planned on what the lines before it leave. */
     dryRun: z.boolean().default(false),
   })

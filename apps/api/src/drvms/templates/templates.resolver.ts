@@ -141,8 +141,18 @@ export class TemplatesResolver {
     @Args('template') template: string,
     @Args('file', { description: 'In base64' }) file: string,
     @Args('dryRun', { type: () => Boolean, defaultValue: false }) dryRun: boolean,
+    @Args('timeZone', {
+      type: () => String,
+      nullable: true,
+      description: "Of the dates in the file. Default: the API's",
+    })
+    timeZone?: string | null,
   ): Promise<ImportResult> {
-    const { rows, ...notices } = await this.templates.import(actor, template, Import.parse({ file, dryRun }));
+    const { rows, ...notices } = await this.templates.import(
+      actor,
+      template,
+      Import.parse({ file, dryRun, timeZone: timeZone ?? undefined }),
+    );
     return { rows: rows.map(rowObject), ...notices };
   }
 }

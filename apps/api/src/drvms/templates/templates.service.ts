@@ -186,7 +186,7 @@ export class TemplatesService {
   async import(
     actor: Actor,
     reference: string,
-    { rows: given = [], file, dryRun }: Import,
+    { rows: given = [], file, timeZone, dryRun }: Import,
   ): Promise<ImportView> {
     requirePermission(actor, 'drvm:write');
     const template = await this.#requestOf(actor, reference);
@@ -196,7 +196,7 @@ export class TemplatesService {
             rows: given.map((fields): ImportRow => ({ fields, line: null, columns: {}, fault: null })),
             notices: [],
           }
-        : await readImportFile(file);
+        : await readImportFile(file, timeZone);
     const plan = dryRun ? await this.planner.begin(actor) : null;
     const site = await this.site.defaultDvos();
     const firstLines = new Map<string, number>();

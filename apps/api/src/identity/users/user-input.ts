@@ -1,5 +1,6 @@
 import { AccountName, ROLES } from '@drvs/contracts';
 import { z } from 'zod';
+import { EndTime } from '../../platform/http/instant.js';
 import { MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
 
 export const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
@@ -25,9 +26,7 @@ export const Email = z
 const profile = {
   displayName: DisplayName.nullable().optional(),
   email: Email.nullable().optional(),
-  expiresAt: z.iso
-    .datetime({ offset: true })
-    .nullable()
+  expiresAt: EndTime.nullable()
     .optional()
     .describe("When the account's sessions and tokens end and it can no longer sign in; null: never"),
 };

@@ -32,7 +32,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'power.failed': 'failed power actions within 15 minutes',
   'checkpoint.failed': 'tasks of a DRVM whose periodic checkpoints have never succeeded, or keep failing',
   'backup.failed':
-    '1 while the latest backup or prune has failed, plus the backups found damaged and the unreadable snapshots',
+    '1 while the latest backup or prune has failed, plus the backups found damaged, the unreadable snapshots and the deletions that lack a backup',
   'webhook.dead': 'dead deliveries that have not been redelivered',
   'certificate.expiry': 'whole days until a certificate or an authority expires',
   'database.restored': '1 while a restored database awaits confirmation',
@@ -82,6 +82,10 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
       UNION ALL
       SELECT coalesce('drvm/' || b.tenant || '/' || b.drvm, 'control-plane'), t.id, b.drvm_id
       FROM backup b LEFT JOIN tenant t ON t.id = b.tenant_id WHERE b.damage IS NOT NULL AND NOT b.is_foreign
+      UNION ALL
+      SELECT 'drvm/' || t.name || '/' || d.name, t.id, d.id
+      FROM lease l JOIN drvm d ON d.id = l.drvm_id JOIN tenant t ON t.id = d.tenant_id
+      WHERE l.state = 'ended' AND l.kept_because IS NOT NULL
       UNION ALL
       SELECT 'backups', NULL, NULL FROM backup_state, unnest(unreadable_snapshots)
     ) faults GROUP BY subject, tenant_id`,

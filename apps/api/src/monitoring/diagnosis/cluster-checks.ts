@@ -1,5 +1,6 @@
 import { joinMessages, type Localizable, msg } from '@drvs/contracts';
 import { Redis } from 'ioredis';
+import { scheduledSubjects } from '../../backups/repository/active-schedule.js';
 import { liveListeners } from '../../platform/api-processes/api-processes.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { unconfirmedRestore } from '../../platform/database/restore-detection.js';
@@ -123,10 +124,14 @@ export async function checkBackups(tx: Transaction, nowMs: number): Promise<Verd
     .filter(({ id, wantedState }) => (last.get(id) ?? 0) < (wantedState === 'stopped' ? 1 : sinceMs))
     .map(({ name, tenant }) => `${tenant.name}~${name}`);
   if ((last.get(null) ?? 0) < sinceMs) overdue.unshift(msg`the control plane`);
-  if (overdue.length === 0)
-    return ok(msg`the last of the control plane is of ${new Date(last.get(null)!).toISOString()}`);
-  return warning(
-    msg`none within ${BACKUP_WARNING_DAYS} days of ${someOf(overdue)}`,
-    msg`Run \`drvs backup create --all\`, and schedule them: \`drvs backup schedule @daily\`.`,
-  );
+  const remedy = msg`Run \`drvs backup create --all\`, and schedule them: \`drvs backup schedule @daily\`.`;
+  const late = msg`none within ${BACKUP_WARNING_DAYS} days of ${someOf(overdue)}`;
+  const scheduled = await scheduledSubjects(tx);
+  if (scheduled === 'nothing' || (scheduled === 'control-plane' && drvms.length > 0)) {
+    const lack =
+      scheduled === 'nothing' ? msg`the backup schedule is off` : msg`DRVMs have no backup schedule`;
+    return warning(overdue.length === 0 ? lack : msg`${lack}, and there is ${late}`, remedy);
+  }
+  if (overdue.length > 0) return warning(late, remedy);
+  return ok(msg`the last of the control plane is of ${new Date(last.get(null)!).toISOString()}`);
 }

@@ -13,6 +13,8 @@ const KEPT_DAYS = {
   deadTokens: 30,
   plans: 30,
   mail: 30,
+  /** After their own time, so that a clock that is briefly wrong takes nobody's access. */
+  finalBackups: 30,
   events: 90,
   alerts: 90,
   runs: 90,
@@ -54,6 +56,7 @@ export class RetentionService extends RecurringService {
     await unrestricted.accountLink.deleteMany({ where: { expiresAt: dead } });
     await unrestricted.apiToken.deleteMany({ where: { OR: [{ revokedAt: dead }, { expiresAt: dead }] } });
     if (await unconfirmedRestore(unrestricted)) return;
+    await unrestricted.finalBackup.deleteMany({ where: { keptUntil: older(KEPT_DAYS.finalBackups) } });
     await unrestricted.plan.deleteMany({ where: { createdAt: older(KEPT_DAYS.plans) } });
     await unrestricted.event.deleteMany({ where: { at: older(KEPT_DAYS.events) } });
     const runs = before(KEPT_DAYS.runs);

@@ -245,7 +245,13 @@ export const SETTINGS = {
   'backup.schedule': setting({
     schema: BackupSchedule.nullable(),
     default: null,
-    about: 'when everything is backed up, and how many backups are kept; null: no scheduled backups',
+    about:
+      'when everything is backed up, and how many backups are kept; null: never; not set: the control plane, daily',
+  }),
+  'leases.finalBackupDays': setting({
+    schema: days(3650).min(7),
+    default: 90,
+    about: 'retention of the backup that is made before a DRVM is deleted at the end of its lease, in days',
   }),
   'images.registries': setting({
     schema: z

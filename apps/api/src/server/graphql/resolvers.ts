@@ -1,4 +1,5 @@
 import { BackupsResolver } from '../../backups/api/backups.resolver.js';
+import { FinalBackupsResolver } from '../../backups/expiry/final-backups.resolver.js';
 import { EnrolmentTokensResolver } from '../../cluster/nodes/enrolment-tokens.resolver.js';
 import { InventoryResolver } from '../../cluster/nodes/inventory.resolver.js';
 import { NodesResolver } from '../../cluster/nodes/nodes.resolver.js';
@@ -85,6 +86,7 @@ export const RESOLVERS = [
   SchedulesResolver,
   AuditResolver,
   BackupsResolver,
+  FinalBackupsResolver,
   ImagesResolver,
   WebhooksResolver,
   AlertsResolver,

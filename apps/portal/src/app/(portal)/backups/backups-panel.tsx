@@ -153,7 +153,9 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
       <td>
         {moment(createdAt)}
         <Text size="xs" c="dimmed">
-          {t(isForeign ? 'foreign' : isScheduled ? 'scheduled' : 'manual')}
+          {backup.keptUntil && !isForeign
+            ? t('keptUntil', { at: moment(backup.keptUntil) })
+            : t(isForeign ? 'foreign' : isScheduled ? 'scheduled' : 'manual')}
         </Text>
       </td>
       <td className="numeric">

@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import { ScreenHead } from '@/parts/screen-head';
 import { useViewer } from '@/session/session';
 import { BackupsPanel } from './backups-panel';
+import { FinalBackupsPanel } from './final-backups-panel';
 import { RepositoryPanel } from './repository-panel';
 
 /** All backups that the viewer may see, also of deleted DRVMs. */
@@ -14,6 +15,7 @@ export function BackupsScreen() {
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')} />
       {!viewer.tenant && <RepositoryPanel />}
+      <FinalBackupsPanel />
       <BackupsPanel />
     </Stack>
   );

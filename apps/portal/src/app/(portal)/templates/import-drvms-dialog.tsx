@@ -30,7 +30,8 @@ export function ImportDrvmsDialog({ templateId, onClose }: { templateId?: string
   const [file, setFile] = useState<TableFile | null>(null);
   const template = chosen ?? templates?.[0]?.id;
   const [imported, run] = useMutation(ImportDrvmsMutation);
-  const request = file && template ? { template, file: file.base64 } : null;
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  const request = file && template ? { template, file: file.base64, timeZone } : null;
   const preview = usePreview(ImportDrvmsMutation, request && { ...request, dryRun: true });
   const result = (imported.data ?? preview.data)?.importDrvmFile;
   const count = result?.rows.filter(({ outcome }) => outcome === 'fits').length ?? 0;

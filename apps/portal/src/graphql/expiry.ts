@@ -1,0 +1,13 @@
+import { graphql } from './document';
+
+export const ExpiryNoticesQuery = graphql(`
+  query ExpiryNotices {
+    expiryNotices {
+      kind
+      drvm
+      course
+      at
+      backup
+    }
+  }
+`);
