@@ -64,7 +64,7 @@ describeWith('chromium')('the portal', () => {
     const url = `${await listening(proxy)}${PATH}`;
     await eventually('the portal answers', async () => (await fetch(`${url}/login`)).ok, 120_000);
     // A page that is compiled while the browser is open may reload it, and a click or a key would be lost.
-    for (const path of ['', '/drvms', '/drvms/aula', '/drvms/aula/console'])
+    for (const path of ['', '/drvms', '/drvms/hpc', '/drvms/hpc/console'])
       await (await fetch(`${url}${path}`)).text();
     const { body } = await stack.rest<{ password: string }>('POST', 'users', {
       name: 'supra',
@@ -76,12 +76,12 @@ describeWith('chromium')('the portal', () => {
 
     await page.getByRole('link', { name: 'Cluster' }).click();
     await page.getByText('live', { exact: true }).waitFor();
-    await page.getByRole('link', { name: /aula on node1/ }).click();
+    await page.getByRole('link', { name: /hpc on node1/ }).click();
     await page.getByRole('link', { name: 'Consoles' }).click();
     await page.getByRole('button', { name: 'New console' }).click();
     await page.locator('[role=status][data-state=live]').waitFor();
     await page.keyboard.type('echo below $((6 * 7))\n');
     await page.locator('.xterm-rows').getByText('below 42').waitFor();
-    expect(new URL(page.url()).pathname).toBe(`${PATH}/drvms/aula/console`);
+    expect(new URL(page.url()).pathname).toBe(`${PATH}/drvms/hpc/console`);
   }, 180_000);
 });

@@ -19,6 +19,7 @@ import {
   untilRunning,
   words,
 } from '../support/stack.js';
+import { describeNewcomers } from './main-job/newcomers.js';
 
 describe('a cluster of three nodes, as ./drvs up makes it', () => {
   let stack: Stack;
@@ -61,7 +62,28 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     }
   });
 
-  it("runs the demo department's DRVM over all of them, and its program prints on", async () => {
+  describeAsRoot('as root', () => {
+    it('has a linux DRVM whose jobs have ended, run and wait', async () => {
+      expect(await stack.list('drvms')).toMatchObject([{ name: 'hpc', dvos: 'linux', accounts: 'personal' }]);
+      await untilHolds('the first job has ended', async () => {
+        const states = new Set((await stack.list('drvms/hpc/jobs')).map(({ state }) => state));
+        expect([...states].sort()).toEqual(['COMPLETED', 'PENDING', 'RUNNING']);
+      });
+    }, 120_000);
+
+    describeNewcomers(() => stack);
+  });
+
+  it('runs a mol DRVM over all of them, and its program prints on', async () => {
+    // Without root, that is the demo. The cases from here on are of mol, and need all CPU.
+    if (process.getuid!() === 0) {
+      await stack.json(...words('drvm delete hpc --yes'));
+      await stack.rest('PUT', 'settings/site.defaultDvos', { value: 'mol' });
+      await stack.json(
+        ...words('drvm create aula --tenant demo --cpu 0.6 --memory 1536Mi --disk 3Gi --nodes 3'),
+      );
+      await stack.json('run', 'aula', '--detach', join(ROOT, 'libs/dvos/dist/guest/primes.wasm'));
+    }
     const [drvm] = await stack.json<DrvmView[]>('drvm', 'list');
     expect(drvm).toMatchObject({ name: 'aula', state: 'running' });
     expect(drvm?.nodes.map((slice) => slice.node).sort()).toEqual(['node1', 'node2', 'node3']);
@@ -71,18 +93,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       const now = await stack.printed('aula', demo!.pid);
       return now.length > before.length && now.startsWith(before);
     });
-  });
-
-  describeAsRoot('as root', () => {
-    it('has a linux DRVM whose jobs have ended, run and wait', async () => {
-      await untilHolds('the first job has ended', async () => {
-        const states = new Set((await stack.list('drvms/hpc/jobs')).map(({ state }) => state));
-        expect([...states].sort()).toEqual(['COMPLETED', 'PENDING', 'RUNNING']);
-      });
-      // A later case needs its CPU.
-      await stack.json(...words('drvm delete hpc --yes'));
-    }, 120_000);
-  });
+  }, 180_000);
 
   it('takes new keys and other limits while its program runs, and tells its load', async () => {
     const [demo] = await processes('aula');

@@ -1,18 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { NewDrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/new/new-drvm-screen.js';
 import { PENDING } from './support/fixture-api.js';
-import { aDepartment, aDrvm, dvosKinds, pageOf } from './support/fixtures.js';
+import { aDepartment, aDrvm, aSite, dvosKinds, pageOf } from './support/fixtures.js';
 import { fill, screen, show, user, waitFor, within } from './support/show.js';
 
 const field = (name: string) => screen.getByLabelText<HTMLInputElement>(new RegExp(`^${name}( \\*)?$`));
 const createButton = () => screen.getByRole<HTMLButtonElement>('button', { name: 'Create' });
 
-const showForm = (address = '/drvms/new', allowedDvos = []) =>
+const showForm = (address = '/drvms/new', allowedDvos = [], site = {}, role = 'tenant-admin') =>
   show(<NewDrvmScreen />, {
-    role: 'tenant-admin',
+    role,
     address,
     api: {
       dvosKinds,
+      site: aSite(site),
       tenants: pageOf([aDepartment({ quota: { cpu: 5 }, allowedDvos })]),
       planDrvm: PENDING,
       images: pageOf([]),
@@ -42,7 +43,9 @@ describe('the form for a new DRVM', () => {
     await fill(field('Disk'), '500 MB');
     await within(await screen.findByLabelText('Department quota')).findByText(/0\.1 \/ 5 vCPU/);
     await user.click(screen.getByText('Equivalent CLI, REST and GraphQL requests'));
-    await screen.findByText(/^drvs drvm create lab --tenant quimica --cpu 0\.1 --memory 192Mi --disk 1Gi/);
+    await screen.findByText(
+      /^drvs drvm create lab --tenant quimica --dvos mol --cpu 0\.1 --memory 192Mi --disk 1Gi/,
+    );
   });
 
   it('puts a DRVM for jobs on one node when only its name is typed', async () => {
@@ -54,6 +57,24 @@ describe('the form for a new DRVM', () => {
     expect(api.callsOf('createDrvm')).toMatchObject([
       { input: { dvos: 'linux', policy: 'pack', nodeCount: null } },
     ]);
+  });
+
+  it("preselects the site's linux with personal accounts, and asks for a shared account by name", async () => {
+    const api = await showForm('/drvms/new', [], { defaultDvos: 'linux' }, 'supra-admin');
+    await screen.findByText(/^Choose linux/);
+    await screen.findByRole('option', { name: 'quimica' });
+    await fill(field('Name'), 'lab');
+    expect(field('Personal accounts').checked).toBe(true);
+    await user.click(field('Personal accounts'));
+    await user.click(createButton());
+    await waitFor(() => expect(location.pathname).toBe('/drvms/lab'));
+    expect(api.callsOf('createDrvm')).toMatchObject([{ input: { dvos: 'linux', accounts: 'shared' } }]);
+  });
+
+  it('preselects mol where no node offers linux, and says so', async () => {
+    await showForm('/drvms/new', ['linux'], { lacksLinux: true });
+    await screen.findByText(/^No node offers linux/);
+    await screen.findByText(/^Choose mol/);
   });
 
   it('offers only what the chosen kind of DVOS supports', async () => {

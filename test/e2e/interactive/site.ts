@@ -1,10 +1,12 @@
 // Two nodes, the DRVM `lab` of the member ana, and her colleague beto. Each has an SSH key.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { startLinuxStack } from '../../support/linux-stack.js';
+import { memberToken } from '../../support/member-token.js';
 import { eventually, type Stack, words } from '../../support/stack.js';
 
 export const SLOW_MS = 600_000;
@@ -72,18 +74,7 @@ export async function run(line, user?) {
 }
 
 export async function signInAs(name, password) {
-  const post = (path, body, headers = {}) =>
-    fetch(`${stack.url}/api/v1/${path}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', ...headers },
-      body: JSON.stringify(body),
-    });
-  const login = await post('auth/login', { name, password });
-  const session = {
-    cookie: login.headers.get('set-cookie').split(';')[0],
-    'x-csrf-token': (await login.json()).csrfToken,
-  };
-  tokens[name] = (await (await post('tokens', { name, role: 'member' }, session)).json()).token;
+  tokens[name] = await memberToken(stack, name, password);
   expect(tokens[name]).toBeDefined();
 }
 

@@ -58,3 +58,11 @@ export const ofDrvmScreen = (
   output: PENDING,
   telemetryHistory: PENDING,
 });
+
+export const aSite = (more = {}) => ({
+  defaultDvos: 'mol',
+  lacksLinux: false,
+  teaches: false,
+  usesJobs: false,
+  ...more,
+});

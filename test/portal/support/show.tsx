@@ -16,6 +16,7 @@ import en from '../../../apps/portal/src/messages/en.json';
 import es from '../../../apps/portal/src/messages/es.json';
 import { SessionGate } from '../../../apps/portal/src/session/session.js';
 import { FixtureApi, type Fixtures } from './fixture-api.js';
+import { aSite } from './fixtures.js';
 
 export { screen, waitFor, within } from '@testing-library/react/pure.js';
 
@@ -47,7 +48,7 @@ export async function show(
   { api: fixtures, role = 'supra-admin', locale = 'en', address = '/' }: Setting = {},
 ): Promise<FixtureApi> {
   const me = { id: 'ana', name: 'ana', role, tenant: role === 'supra-admin' ? null : 'quimica' };
-  const api = new FixtureApi({ me, ...fixtures });
+  const api = new FixtureApi({ me, site: aSite(), ...fixtures });
   shown.push(api);
   document.documentElement.lang = locale;
   history.replaceState(null, '', address);

@@ -66,7 +66,7 @@ describe('arguments', () => {
     expect(parsePlace('aula:/a/../b')).toEqual({ drvm: 'aula', path: '/b' });
     expect(parsePlace('demo~aula:/')).toEqual({ drvm: 'demo~aula', path: '/' });
     expect(parsePlace('./aula:/b')).toEqual({ drvm: null, path: './aula:/b' });
-    expect(() => parsePlace('aula:b')).toThrow(/path inside/);
+    expect(parsePlace('aula:b')).toEqual({ drvm: 'aula', path: 'b' });
   });
 
   test('nodes are a number or names', () => {

@@ -6,6 +6,7 @@ import { statInside } from '../api/upload.js';
 import { copyArchive } from '../copy/copy-archive.js';
 import { copyIn } from '../copy/copy-in.js';
 import { copyOut } from '../copy/copy-out.js';
+import { type PathResolver, pathResolver } from '../copy/home-paths.js';
 import { drvmPaths, localPaths } from '../copy/path-rules.js';
 import { Transfer } from '../copy/transfer.js';
 import { bodyOf, EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
@@ -17,13 +18,10 @@ const SOURCE_FAILURES = ['NotFound', 'NotAFile', 'WrongUsage', 'InvalidInput', '
 
 export type Place = { drvm: string; path: string } | { drvm: null; path: string };
 
-/** `DRVM:/path` is inside; anything else is here. `./a:/b` is here, as with scp, and so is `C:/b` on Windows. */
+/** `DRVM:/path` and `DRVM:path` are inside; anything else is here. `./a:/b` is here, as with scp, and so is `C:/b` on Windows. */
 export function parsePlace(text: string, paths = localPaths): Place {
   const match = /^([a-z0-9][a-z0-9~-]*):(.*)$/i.exec(text);
   if (!match || paths.hasDrive(text)) return { drvm: null, path: text };
-  if (!match[2]!.startsWith('/')) {
-    throw usage(`"${text}" does not name a path inside the DRVM`, `Write ${match[1]}:/${match[2]}.`);
-  }
   return { drvm: match[1]!, path: posix.normalize(match[2]!) };
 }
 
@@ -31,10 +29,10 @@ export function registerCopy(program: Command, shell: Shell): void {
   program
     .command('cp')
     .description('copy files to or from a DRVM, preserving links, modes and times')
-    .argument('<source>', 'FILE, or DRVM:/path')
+    .argument('<source>', 'FILE, DRVM:/path, or DRVM:path in your home there')
     .argument(
       '<target...>',
-      'more sources, if any, then the target: DRVM:/path, or FILE (- for standard output)',
+      'more sources, if any, then the target: DRVM:/path, DRVM:path, DRVM: for your home, or FILE (- for standard output)',
     )
     .usage('[options] <source>... <target>')
     .option('-r, --recursive', 'copy directories recursively')
@@ -52,13 +50,16 @@ export function registerCopy(program: Command, shell: Shell): void {
         const typed = [first, ...rest.slice(0, -1)].flatMap((source) =>
           parsePlace(source).drvm === null ? localPaths.expand(source) : source,
         );
-        const target = checkedTarget(parsePlace(rest.at(-1)!));
+        const typedTarget = checkedTarget(parsePlace(rest.at(-1)!));
         const drvm = drvmOf(
           typed.map((source) => parsePlace(source)),
-          target,
+          typedTarget,
         );
-        if (options.zip && (typed.length > 1 || target.drvm !== null))
+        if (options.zip && (typed.length > 1 || typedTarget.drvm !== null))
           throw usage('--zip needs one source in a DRVM', 'Write drvs cp --zip DRVM:/directory FILE.zip.');
+        const absolute = pathResolver(shell.api, drvm);
+        const target =
+          typedTarget.drvm === null ? typedTarget : { drvm, path: await absolute(typedTarget.path) };
         const abort = new AbortController();
         const transfer = new Transfer(
           shell,
@@ -72,9 +73,9 @@ export function registerCopy(program: Command, shell: Shell): void {
           count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
         );
         try {
-          if (options.zip) await copyArchive(transfer, parsePlace(first).path, target.path);
-          else if (typed.length === 1) await copy(transfer, typed[0]!, target);
-          else await copySeveral(transfer, typed, target);
+          if (options.zip) await copyArchive(transfer, await absolute(parsePlace(first).path), target.path);
+          else if (typed.length === 1) await copy(transfer, typed[0]!, target, absolute);
+          else await copySeveral(transfer, typed, target, absolute);
         } catch (error) {
           abort.signal.throwIfAborted();
           throw explained(error);
@@ -119,7 +120,12 @@ function drvmOf(sources: readonly Place[], target: Place): string {
 }
 
 /** As with cp, the target must be a directory, and a source that cannot be copied does not stop the others. */
-async function copySeveral(transfer: Transfer, typed: readonly string[], target: Place): Promise<void> {
+async function copySeveral(
+  transfer: Transfer,
+  typed: readonly string[],
+  target: Place,
+  absolute: PathResolver,
+): Promise<void> {
   const isDirectory =
     target.drvm === null
       ? target.path !== '-' && statSync(target.path, { throwIfNoEntry: false })?.isDirectory()
@@ -131,7 +137,9 @@ async function copySeveral(transfer: Transfer, typed: readonly string[], target:
     );
   }
   const paths = target.drvm === null ? drvmPaths : localPaths;
-  const names = typed.flatMap((source) => paths.nameOf(source.slice(source.indexOf(':/') + 1)) ?? []);
+  const names = typed.flatMap(
+    (source) => paths.nameOf(target.drvm === null ? typedPathOf(source) : source) ?? [],
+  );
   const seen = new Set<string>();
   const repeated = names.find((name) => seen.size === seen.add(name).size);
   if (repeated !== undefined)
@@ -141,7 +149,7 @@ async function copySeveral(transfer: Transfer, typed: readonly string[], target:
     );
   for (const source of typed) {
     try {
-      await copy(transfer, source, target);
+      await copy(transfer, source, target, absolute);
     } catch (error) {
       const { code, message, hint } = bodyOf(error);
       const isOwn = error instanceof Failure && SOURCE_FAILURES.includes(code);
@@ -151,12 +159,21 @@ async function copySeveral(transfer: Transfer, typed: readonly string[], target:
   }
 }
 
-async function copy(transfer: Transfer, sourceText: string, target: Place): Promise<void> {
+/** Of a source in a DRVM, with its `.` and `..`. The home itself has no name, so its contents are copied. */
+const typedPathOf = (source: string): string => source.slice(source.indexOf(':') + 1).replace(/^~\/?$/, '');
+
+async function copy(
+  transfer: Transfer,
+  sourceText: string,
+  target: Place,
+  absolute: PathResolver,
+): Promise<void> {
   const source = parsePlace(sourceText);
   if (source.drvm === null) return copyIn(transfer, source.path, target.path);
-  const found = await statInside(transfer.api, transfer.drvm, source.path);
-  if (found === null) throw new Failure('NotFound', `there is no ${source.path} in ${source.drvm}`);
-  return copyOut(transfer, found, sourceText.slice(source.drvm.length + 1), target.path);
+  const path = await absolute(source.path);
+  const found = await statInside(transfer.api, transfer.drvm, path);
+  if (found === null) throw new Failure('NotFound', `there is no ${path} in ${source.drvm}`);
+  return copyOut(transfer, found, typedPathOf(sourceText), target.path);
 }
 
 function explained(cause: unknown): unknown {

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import type { Command } from 'commander';
+import { pathResolver } from '../copy/home-paths.js';
 import { localPaths } from '../copy/path-rules.js';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
@@ -18,10 +19,11 @@ export function registerEdit(program: Command, shell: Shell): void {
     .description(
       'edit a text file of a DRVM in $VISUAL or $EDITOR, and save it unless it has changed meanwhile',
     )
-    .argument('<place>', 'DRVM:/path')
+    .argument('<place>', 'DRVM:/path, or DRVM:path in your home there')
     .action(async (place: string) => {
-      const { drvm, path } = parsePlace(place);
+      const { drvm, path: typed } = parsePlace(place);
       if (drvm === null) throw usage(`${place} is not in a DRVM`, 'Write DRVM:/path.');
+      const path = await pathResolver(shell.api, drvm)(typed);
       const { text, version } = await shell.api.get('/drvms/{drvm}/files/text', { drvm, query: { path } });
       if (version === null) {
         throw new Failure('InvalidInput', `${path} is a link, is not UTF-8 text, or is larger than 256 KiB`, {

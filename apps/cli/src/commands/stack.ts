@@ -46,7 +46,7 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('-d, --detach', 'return once everything is healthy; `drvs down` stops it')
     .option(
       '--demo',
-      'create a demo department with a running program, and as root with some jobs (the default)',
+      'create a demo department with some jobs, or without root with a WebAssembly program (the default)',
     )
     .option('--no-demo', 'do not create the demo, also at later starts')
     .option('--no-portal', 'do not start the web portal')
@@ -58,9 +58,9 @@ export function registerStack(program: Command, shell: Shell): void {
       const result = await up(shell, root, { ...options, data: folder.root });
       if (result.publicUrl?.startsWith('http:') && !shell.env.DRVS_TRUST_PROXY)
         shell.note('warning: passwords and tokens cross the network unencrypted; add --tls');
-      const hasDemo = Boolean((await readStack(folder))?.demo);
+      const demo = (await readStack(folder))?.demo?.drvm;
       const where = folder.root === folderOf({}).root ? '' : ` --data ${folder.root}`;
-      shell.result(result, () => renderUp(result, hasDemo, where));
+      shell.result(result, () => renderUp(result, demo, where));
       if (!options.detach && !result.wasRunning) await stayInForeground(shell, root, folder);
     });
 
@@ -130,8 +130,8 @@ export function registerStack(program: Command, shell: Shell): void {
 }
 
 /** @param where the option that names the data folder, unless that is the default */
-function renderUp(result: UpResult, hasDemo: boolean, where: string): string {
-  const next = ['drvm list', ...(hasDemo ? ['ps aula'] : []), `status${where}`, `down${where}`];
+function renderUp(result: UpResult, demo: string | undefined, where: string): string {
+  const next = ['drvm list', ...(demo ? [`ps ${demo}`] : []), `status${where}`, `down${where}`];
   const lines = [
     result.wasRunning ? 'DRVS is already running' : 'DRVS is up',
     '',

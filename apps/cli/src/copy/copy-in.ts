@@ -123,12 +123,15 @@ class TreeUpload {
 
   /** As with cp, an entry that may not be written does not stop the others. */
   #noteDenied(error: unknown, paths?: string[]): void {
-    const { details } = bodyOf(error);
+    const { details, hint } = bodyOf(error);
     const denied = (details?.denied as string[] | undefined) ?? paths;
     if (!this.transfer.isRecursive || details?.reason !== 'permission-denied' || !denied) throw error;
     for (const path of denied) {
       this.#denied.add(path);
-      this.transfer.failed(posix.join(this.root, path), 'permission denied');
+      this.transfer.failed(
+        posix.join(this.root, path),
+        hint ? `permission denied. ${hint}` : 'permission denied',
+      );
     }
   }
 

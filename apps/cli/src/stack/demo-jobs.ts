@@ -1,10 +1,11 @@
 /** The demo's `linux` DRVM, with one finished job, one that runs and some that wait. */
 import type { Schema } from '@drvs/client';
+import type { NodeView } from '@drvs/contracts';
 import type { ApiClient } from '../api/client.js';
 import { assertSucceeded } from '../shell.js';
 
-const DEMO_LINUX_DRVM = 'hpc';
-/** Of its node. The README's example still fits beside it on a host with two CPUs. */
+export const DEMO_LINUX_DRVM = 'hpc';
+/** Of its node. On a host with two CPUs, a DRVM of one CPU fits beside it, also while a node is drained. */
 const CPU_SHARE = 0.2;
 const MEMORY_MIB = 384;
 
@@ -20,16 +21,12 @@ for step in $(seq 180); do echo "step $step"; sleep 10; done
 `,
 ];
 
-/** Does nothing unless a node can run `linux` DRVMs, which takes root. */
 export async function makeDemoJobs(
   api: ApiClient,
   tenant: string,
+  node: NodeView,
   onProgress: (text: string, fraction: number | null) => void,
 ): Promise<void> {
-  // The nodes of a local stack are alike.
-  const [first] = await api.list('/nodes');
-  const node = first && (await api.get('/nodes/{node}', { node: first.name }));
-  if (!node?.traits?.includes('dvos:linux')) return;
   const cpu = Math.min(1, Math.floor(node.capacity.cpu * CPU_SHARE * 100) / 100);
   const created = await api.post('/drvms', {
     body: { name: DEMO_LINUX_DRVM, tenant, dvos: 'linux', cpu, memoryMiB: MEMORY_MIB, diskGiB: 1, nodes: 1 },

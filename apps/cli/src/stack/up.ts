@@ -28,7 +28,6 @@ import {
   writeStack,
 } from './data-folder.js';
 import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
-import { makeDemoJobs } from './demo-jobs.js';
 import { stopStack } from './down.js';
 import { changedExposure, type Exposure, publicUrlOf } from './exposure.js';
 import { makeLocalPool } from './local-pool.js';
@@ -524,11 +523,16 @@ async function finish(
     await waitForDrvms(shell, api, progress);
     if (stack.wantsDemo !== false && stack.demo === null) {
       const show = (text: string, fraction: number | null): void => progress.show(`demo: ${text}`, fraction);
-      await makeDemo(api, stack.nodes.length, programs(root).demo, show);
-      await writeStack(folder, { ...stack, demo: { drvm: DEMO_DRVM, tenant: DEMO_TENANT } });
-      await makeDemoJobs(api, DEMO_TENANT, show);
+      const { drvm, whyMol } = await makeDemo(api, programs(root).demo, show);
+      await writeStack(folder, { ...stack, demo: { drvm, tenant: DEMO_TENANT } });
       await waitForDrvms(shell, api, progress);
-    } else if (stack.demo !== null && options.restore === undefined) await keepDemo(api, programs(root).demo);
+      progress.clear();
+      if (whyMol !== undefined)
+        shell.note(
+          `no node offers linux, so the demo and new DRVMs are mol, which runs only WebAssembly programs: ${whyMol}`,
+        );
+    } else if (stack.demo?.drvm === DEMO_DRVM && options.restore === undefined)
+      await keepDemo(api, programs(root).demo);
   } catch (error) {
     if (error instanceof Exit) throw error;
     progress.clear();

@@ -20,6 +20,8 @@ export const SiteQuery = graphql(`
       announcement
       supportUrl
       maintenanceAt
+      defaultDvos
+      lacksLinux
       teaches
       usesJobs
     }

@@ -58,6 +58,7 @@ export type Setting =
   | { kind: 'number'; value: number }
   | { kind: 'url'; value: string | null }
   | { kind: 'text'; value: string | null }
+  | { kind: 'dvos'; value: string }
   | { kind: 'switch'; value: boolean }
   | { kind: 'rate'; value: Rate | null }
   /** The secrets that are kept are known to the API alone. */
@@ -86,6 +87,7 @@ export function settingOf(key: string, json: string): Setting {
   }
   if (key === 'network.addresses') return { kind: 'addresses', value: value as AddressRange | null };
   if (key === 'site.applications') return { kind: 'applications', value: value as SiteApplication[] };
+  if (key === 'site.defaultDvos') return { kind: 'dvos', value: value as string };
   if (key.startsWith('site.')) return { kind: 'text', value: value as string | null };
   if (key === 'signIn.portalUrl' || key === 'environments.pipIndex')
     return { kind: 'url', value: value as string | null };

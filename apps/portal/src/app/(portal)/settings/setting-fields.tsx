@@ -66,6 +66,16 @@ export function SettingFields({
           data-autofocus
         />
       );
+    case 'dvos':
+      return (
+        <NativeSelect
+          label={t('value')}
+          data={['linux', 'mol']}
+          value={setting.value}
+          onChange={(event) => onChange({ kind: 'dvos', value: event.currentTarget.value })}
+          data-autofocus
+        />
+      );
     case 'switch':
       return (
         <Switch

@@ -28,7 +28,7 @@ import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
-import { useDvosKinds } from '@/parts/use-dvos-kinds';
+import { useDefaultDvos, useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useViewer } from '@/session/session';
 import { EnvironmentField } from '../../software/environment-field';
 import { PURPOSES, type Purpose, PurposeField } from './purpose-field';
@@ -82,7 +82,13 @@ export function NewDrvmScreen() {
   const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
   const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
-  const purpose = chosenPurpose ?? (department?.allowedDvos.includes('linux') ? 'jobs' : 'webassembly');
+  const { defaultDvos, lacksLinux } = useDefaultDvos();
+  // A department that was allowed linux gets it proposed also where the site's default is mol.
+  const proposesLinux =
+    !lacksLinux &&
+    (department?.allowedDvos.includes('linux') ||
+      (defaultDvos === 'linux' && (!department || viewer.role === 'supra-admin')));
+  const purpose = chosenPurpose ?? (proposesLinux ? 'jobs' : 'webassembly');
   const proposed = PURPOSES[purpose];
   const dvos = chosenDvos ?? proposed.dvos;
   const cpu = typedCpu ?? proposed.cpu;
@@ -108,6 +114,7 @@ export function NewDrvmScreen() {
       .filter((each) => each.tenant === tenant && (each.files === 0) === !!kind?.guests)
       .map((each) => each.name) ?? [];
   const image = hasImages && images.includes(chosenImage) ? chosenImage : '';
+  const hasAccounts = dvos === 'linux' && (isPersonal ?? owner.trim() === '');
   const input = {
     name: NAME.test(name) ? name : 'preview',
     tenant,
@@ -127,8 +134,7 @@ export function NewDrvmScreen() {
     ...(dvos === 'linux' &&
       environment.tenant === tenant &&
       environment.name !== '' && { environment: environment.name }),
-    ...(dvos === 'linux' &&
-      (isPersonal ?? owner.trim() === '') && { accounts: isSite ? 'site' : 'personal' }),
+    ...(dvos === 'linux' && { accounts: hasAccounts ? (isSite ? 'site' : 'personal') : 'shared' }),
     ...(owner.trim() !== '' && { owner: owner.trim() }),
     ...(onDemand && { onDemand }),
   };
@@ -149,6 +155,11 @@ export function NewDrvmScreen() {
       <Form onSubmit={submit} gap="lg">
         <Paper className="card" p="lg" radius="md">
           <PurposeField value={dvos === proposed.dvos ? purpose : null} onChange={choosePurpose} />
+          {lacksLinux && (
+            <Text size="sm" mb="lg" role="note">
+              {t('lacksLinux')}
+            </Text>
+          )}
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <NameInput
               value={name}
@@ -294,11 +305,11 @@ export function NewDrvmScreen() {
                   label={t('personalAccounts')}
                   description={t('personalAccountsHint')}
                   style={{ alignSelf: 'end' }}
-                  checked={input.accounts !== undefined}
+                  checked={hasAccounts}
                   onChange={(event) => setPersonal(event.currentTarget.checked)}
                 />
               )}
-              {input.accounts !== undefined && viewer.role === 'supra-admin' && (
+              {hasAccounts && viewer.role === 'supra-admin' && (
                 <Checkbox
                   label={t('siteAccounts')}
                   description={t('siteAccountsHint')}

@@ -27,12 +27,12 @@ export interface WishedDrvm {
 
 /** The request that the form would make, as a command line of `drvs`. Names are of letters, digits and hyphens. */
 export function asCommand(wished: WishedDrvm): string {
-  const { name, tenant, cpu, memoryMiB, diskGiB, nodeCount, replicas, policy, dvos = DEFAULT_DVOS } = wished;
+  const { name, tenant, cpu, memoryMiB, diskGiB, nodeCount, replicas, policy, dvos } = wished;
   return [
     `drvs drvm create ${name}`,
     ...(tenant === null ? [] : [`--tenant ${tenant}`]),
     ...(wished.owner === undefined ? [] : [`--owner ${wished.owner}`]),
-    ...(dvos === DEFAULT_DVOS ? [] : [`--dvos ${dvos}`]),
+    ...(dvos === undefined ? [] : [`--dvos ${dvos}`]),
     ...(wished.image === undefined ? [] : [`--image ${wished.image}`]),
     ...(wished.accounts === undefined ? [] : [`--accounts ${wished.accounts}`]),
     ...(wished.environment === undefined ? [] : [`--environment ${wished.environment}`]),
