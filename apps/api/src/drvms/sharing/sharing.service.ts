@@ -196,7 +196,7 @@ function refuseOpeningOneAccount({ name, dvos, isPrivate, request }: DrvmRow): v
     msg`${name} has one account, so the whole department would get its owner's files and jobs`,
     {
       field: 'owner',
-      hint: msg`Share it with chosen people (\`drvs drvm share ${name} USER\`), or give it personal accounts first (\`drvs account convert ${name}\`).`,
+      hint: msg`Share it with chosen people (\`drvs drvm share ${name} USER\`), or create a DRVM without an owner, which gives each person a private home.`,
     },
   );
 }
