@@ -97,6 +97,14 @@ describe('a DRVM with only a name and sizes', () => {
     expect(await kinds()).toEqual(Object.fromEntries(names.map((name) => [name, 'linux personal'])));
 
     expect(await create('plan', { dryRun: true })).toHaveProperty('largestJob');
+    await node('n2', []);
+    const onN2 = 'drvm explain --cpu 0.1 --memory 256Mi --nodes n2 --json';
+    expect(JSON.parse(String((await drvs(onN2)).stdout)).verdict).toBe('never');
+    expect(JSON.parse(String((await drvs(`${onN2} --dvos mol`)).stdout)).verdict).toBe('now');
+    const addDrvms = [{ tenant: 'biology', cpu: 0.2, memoryMiB: 512, nodes: 2 }];
+    expect((await rest('POST', 'what-if', { addDrvms }, site.admin)).violations).toMatchObject([
+      { rule: 'no-place' },
+    ]);
     const lease = { startsAt: new Date(Date.now() + 86_400_000).toISOString(), forSeconds: 3_600 };
     await create('later', { lease });
     expect((await db.waitingRequest.findFirst()).input).toMatchObject({

@@ -37,8 +37,8 @@ export function describeNewcomers(stackOf: () => Stack) {
       'gives each member a private home, which `lab:` names',
       async () => {
         for (const name of ['ana', 'beto']) await succeed(name, `cp ${local('key', name)} lab:`);
-        await succeed('ana', `cp ${local('key')} lab:.ssh/id`);
-        expect(await succeed('ana', 'run lab sh -c', 'pwd; cat key .ssh/id')).toBe('/home/ana\nanabeto');
+        await succeed('ana', `cp ${local('key')} lab:second`);
+        expect(await succeed('ana', 'run lab sh -c', 'pwd; cat key second')).toBe('/home/ana\nanabeto');
         await succeed('beto', `cp lab:~/key ${local('back')}`);
         expect(readFileSync(local('back'), 'utf8')).toBe('beto');
         for (const line of [

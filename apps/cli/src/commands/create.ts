@@ -22,7 +22,6 @@ import { noteWarnings } from './warnings.js';
 const POLL_INTERVAL_MS = 2_000;
 
 interface CreateOptions extends PlacementOptions, LeaseOptions {
-  dvos?: RouteBody<'post', '/drvms'>['dvos'];
   template?: string;
   owner?: string;
   image?: string;
@@ -39,10 +38,6 @@ interface CreateOptions extends PlacementOptions, LeaseOptions {
 export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
   addPlacementOptions(command, shell)
-    .option(
-      '--dvos <kind>',
-      "its operating system: linux, vm, mol or batch (default: the site's, which is linux on a new one)",
-    )
     .option(
       '--image <image>',
       'its root file system or disk, from `drvs image list`; --dvos is then linux by default',
@@ -93,7 +88,6 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         name,
         tenant: tenant ?? whole.tenant,
         owner: options.owner,
-        dvos: options.dvos ?? whole.dvos,
         image: options.image,
         environment: options.environment,
         accounts: options.accounts,
@@ -170,7 +164,6 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
     ...body,
     cpu: options.cpu,
     memoryMiB: options.memory,
-    dvos: options.dvos,
     image: options.image,
     environment: options.environment,
     accounts: options.accounts,

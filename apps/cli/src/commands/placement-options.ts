@@ -11,6 +11,7 @@ export type Placement = Partial<RouteBody<'post', '/allocation-explanations'>>;
 /** What a DRVM is to be and where, as it is said on the command line. */
 export interface PlacementOptions extends GuestOptions {
   tenant?: string;
+  dvos?: Placement['dvos'];
   cpu?: number;
   memory?: number;
   disk?: number;
@@ -44,6 +45,7 @@ const words = (text: string, before: string[] = []): string[] => [
 export function addPlacementOptions(command: Command, shell: Shell): Command {
   command
     .option('--tenant <tenant>', 'the department (default: your own, if you have one)')
+    .option('--dvos <kind>', 'the operating system: linux, vm, mol or batch (default: as in `drvs site`)')
     .option('--cpu <cpus>', 'total vCPUs, such as 2, 0.5 or 500m', (text) => parseCpu(text))
     .option('--memory <size>', 'total memory, such as 512Mi or 4Gi', (text) => parseMemoryMiB(text))
     .option('--disk <size>', 'total disk, such as 4Gi (default: 1Gi per node)', (text) => parseDiskGiB(text))
@@ -90,6 +92,7 @@ export function addPlacementOptions(command: Command, shell: Shell): Command {
 export function placementBody(options: PlacementOptions): Placement {
   return {
     tenant: options.tenant,
+    dvos: options.dvos,
     cpu: options.cpu,
     memoryMiB: options.memory,
     diskGiB: options.disk,

@@ -11,14 +11,17 @@ export function registerSetting(program: Command, shell: Shell): void {
 
   program
     .command('site')
-    .description("show the site's announcement, support link and next maintenance")
+    .description("show the site's announcement, support link, next maintenance and default kind of DRVM")
     .action(async () =>
-      shell.result(await shell.api.get('/site'), ({ announcement, supportUrl, maintenanceAt }) =>
-        renderFacts([
-          ['Announcement', announcement ?? 'none'],
-          ['Support', supportUrl],
-          ['Next maintenance', maintenanceAt && formatInstant(maintenanceAt)],
-        ]),
+      shell.result(
+        await shell.api.get('/site'),
+        ({ announcement, supportUrl, maintenanceAt, defaultDvos, lacksLinux }) =>
+          renderFacts([
+            ['Announcement', announcement ?? 'none'],
+            ['Support', supportUrl],
+            ['Next maintenance', maintenanceAt && formatInstant(maintenanceAt)],
+            ['Default DVOS', lacksLinux ? 'mol, because no node offers linux' : defaultDvos],
+          ]),
       ),
     );
 

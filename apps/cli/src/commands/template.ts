@@ -9,7 +9,6 @@ import { addPlacementOptions, type PlacementOptions, placementBody } from './pla
 type TemplateOptions = PlacementOptions &
   LeaseOptions & {
     description?: string;
-    dvos?: string;
     image?: string;
     environment?: string;
     applications?: string;
@@ -28,7 +27,6 @@ const systemOf = ({ dvos, image, environment, applications }: TemplateOptions) =
 const addTemplateOptions = (shell: Shell, command: Command): Command =>
   addPlacementOptions(command, shell)
     .option('--description <text>', 'a description of the template')
-    .option('--dvos <kind>', "the operating system: linux, vm, mol or batch (default: the site's)")
     .option('--image <image>', 'the root file system; implies --dvos linux')
     .option('--environment <name>', 'the software, from `drvs environment list`; implies --dvos linux')
     .option(

@@ -15,6 +15,7 @@ import {
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
+import { hostNeedsOf } from '../../drvms/placement/placement-terms.js';
 import { findDrvm } from '../../drvms/state/drvm-view.js';
 import type { Tenant } from '../../gen/client.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
@@ -23,6 +24,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { eachClass, fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import { SiteService } from '../../platform/settings/site.service.js';
 import { liveSnapshot } from './live-snapshot.js';
 import { LiveStates } from './live-state.service.js';
 import { policyOf } from './planner-settings.js';
@@ -36,6 +38,7 @@ export class WhatIfService {
     private readonly database: Database,
     private readonly states: LiveStates,
     private readonly settings: PlannerSettings,
+    private readonly site: SiteService,
   ) {}
 
   /** @throws DrvsError NotFound for a node, DRVM or department that is not there */
@@ -56,6 +59,7 @@ export class WhatIfService {
     const added = request.addNodes
       .flatMap(({ like, count }) => Array<string>(count).fill(named.like.get(like)!))
       .map((like, place) => ({ id: `new-node-${place + 1}`, name: `new-node-${place + 1}`, like }));
+    const host = hostNeedsOf((await this.site.defaultDvos()).defaultDvos);
     const drvms = request.addDrvms
       .flatMap(({ count, ...each }) => Array<typeof each>(count).fill(each))
       .map(({ tenant, nodes, use, ...asked }, place): SupposedDrvm => {
@@ -66,7 +70,7 @@ export class WhatIfService {
           id: name,
           name,
           tenant: named.tenants.get(tenant)!.id,
-          request: { total, nodes: nodes ?? null, exclusive: false, policy },
+          request: { total, nodes: nodes ?? null, exclusive: false, policy, host },
           use,
         };
       });
