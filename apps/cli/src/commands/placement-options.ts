@@ -123,7 +123,7 @@ function ceilingOf({ ceiling, maxCpu }: PlacementOptions): Placement['ceiling'] 
 }
 
 /** Disk that was not said: a little on each node. */
-export function defaultDisk({ disk, nodes, replicas = 1, guests }: PlacementOptions): number {
+export function defaultDisk({ disk, nodes, replicas = 1, guests }: Omit<PlacementOptions, 'dvos'>): number {
   if (guests !== undefined) return disk ?? guests;
   return (
     disk ?? (Array.isArray(nodes) ? nodes.length : (nodes ?? (replicas > 1 ? Math.max(replicas, 3) : 1)))

@@ -64,7 +64,7 @@ export async function makeDemo(
 /** Waits until the node has tried its programs. */
 async function linuxOf(api: ApiClient, node: string): Promise<NodeKind> {
   for (const deadline = new Deadline(TRIALS_WITHIN_MS); ; await sleep(TRIALS_POLL_MS)) {
-    const linux = (await api.get('/nodes/{node}', { node })).kinds.find(({ kind }) => kind === 'linux')!;
+    const linux = (await api.get('/nodes/{node}', { node })).kinds!.find(({ kind }) => kind === 'linux')!;
     if (!linux.notes.includes(STILL_TRYING) || deadline.hasPassed) return linux;
   }
 }

@@ -62,6 +62,7 @@ export const ProfileQuery = graphql(`
       hasTotp
       oidcSubject
       linksByName
+      siteAccount
     }
   }
 `);

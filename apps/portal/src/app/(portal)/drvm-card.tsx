@@ -51,7 +51,12 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
   const offersStart = (state === 'stopped' || state === 'failed') && mayStart;
   const links = [
     { label: t('console'), path: '/console', isOffered: isUsable && mayUse && kind?.consoles !== false },
-    { label: t('files'), path: '/files', query: '&path=/home', isOffered: isUsable || kind?.pooledFiles },
+    {
+      label: t('files'),
+      path: '/files',
+      query: kind?.logins ? '' : '&path=/home',
+      isOffered: isUsable || kind?.pooledFiles,
+    },
     { label: t('run'), path: '', query: '&run=1', isOffered: isUsable && mayUse },
     { label: t('jobs'), path: '/jobs', isOffered: kind?.slurmJobs && isUsable },
     { label: t('runs'), path: '/runs', isOffered: kind?.runHistory },

@@ -12,13 +12,12 @@ import { Form, FormEnd } from '@/parts/form';
 import { GuestFields, type GuestValues } from '@/parts/guest-fields';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
-import { useDvosKinds } from '@/parts/use-dvos-kinds';
+import { useDefaultDvos, useDvosKinds } from '@/parts/use-dvos-kinds';
 import { editsOf } from '@/parts/use-edits';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { APPLICATION_TITLES } from '../../../parts/application-button';
-import { DEFAULT_DVOS } from '../drvms/new/request-words';
 import { EnvironmentField } from '../software/environment-field';
 import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from './template-draft';
 
@@ -47,6 +46,7 @@ export function TemplateDialog({
   const moment = useMoment();
   const viewer = useViewer();
   const kinds = useDvosKinds();
+  const { defaultDvos, lacksLinux } = useDefaultDvos();
   const asksDepartment = template === null && !viewer.tenant;
   const departments =
     usePolledQuery({ query: QuotasQuery, pause: !asksDepartment }).data?.tenants.nodes ?? [];
@@ -68,7 +68,8 @@ export function TemplateDialog({
     value: draft[field],
     onChange: (value: Quantity) => edit({ [field]: value }),
   });
-  const hasLogins = kinds.some((kind) => kind.name === draft.dvos && kind.logins);
+  const dvos = draft.dvos || defaultDvos;
+  const hasLogins = kinds.some((kind) => kind.name === dvos && kind.logins);
   const owner = viewer.tenant ?? template?.tenant ?? tenant;
   const images =
     usePolledQuery({ query: ImagesQuery, variables: { tenant: owner }, pause: !hasLogins || !owner }).data
@@ -139,8 +140,9 @@ export function TemplateDialog({
           />
           <NativeSelect
             label={tNew('dvos')}
-            data={[...new Set([draft.dvos || DEFAULT_DVOS, ...kinds.map((kind) => kind.name)])].sort()}
-            value={draft.dvos || DEFAULT_DVOS}
+            data={[...new Set([dvos, ...kinds.map((kind) => kind.name)])].sort()}
+            value={dvos}
+            description={lacksLinux && tNew('lacksLinux')}
             onChange={(event) =>
               edit({
                 dvos: event.currentTarget.value,
@@ -161,10 +163,8 @@ export function TemplateDialog({
               }
             />
           )}
-          {draft.dvos === 'vm' && (
-            <GuestFields values={draft} hasImage={draft.image !== ''} onChange={edit} />
-          )}
-          {draft.dvos === 'linux' && owner && (
+          {dvos === 'vm' && <GuestFields values={draft} hasImage={draft.image !== ''} onChange={edit} />}
+          {dvos === 'linux' && owner && (
             <EnvironmentField
               tenant={owner}
               initial={draft.environment}

@@ -1,5 +1,3 @@
-export const DEFAULT_DVOS: string = 'mol';
-
 /** What is asked for, as the form has it. */
 export interface WishedDrvm {
   name: string;

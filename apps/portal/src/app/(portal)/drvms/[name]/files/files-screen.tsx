@@ -25,8 +25,9 @@ import {
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { type DragEvent, useRef, useState } from 'react';
-import { useClient } from 'urql';
+import { useClient, useQuery } from 'urql';
 import type { FilesQuery as QueryData } from '@/gen/graphql';
+import { ProfileQuery } from '@/graphql/account';
 import { FilesQuery } from '@/graphql/files';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
@@ -74,7 +75,7 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
             (!!drvm.accounts ||
               !kinds.some((kind) => kind.name === drvm.dvos && kind.pooledFiles && !kind.guests))
           }
-          isPersonal={!!drvm.accounts}
+          accounts={drvm.accounts}
           isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
@@ -88,7 +89,7 @@ function Files({
   name,
   department,
   isOnDemand,
-  isPersonal,
+  accounts,
   isStopped,
   root,
 }: {
@@ -96,15 +97,21 @@ function Files({
   name: string;
   department: string;
   isOnDemand: boolean;
-  isPersonal: boolean;
+  accounts?: string | null;
   isStopped: boolean;
   root: string;
 }) {
   const t = useTranslations('files');
   const { written, choose } = useAddress();
   const viewer = useViewer();
-  const hasHome = allows(useDrvmAccess(drvm), 'use') && isPersonal;
-  const folder = written('path') ?? (hasHome ? `${root}/${viewer.name}` : root);
+  const hasHome = allows(useDrvmAccess(drvm), 'use') && !!accounts;
+  const [profile] = useQuery({
+    query: ProfileQuery,
+    variables: { name: viewer.name },
+    pause: accounts !== 'site',
+  });
+  const login = accounts === 'site' ? profile.data?.user?.siteAccount : viewer.name;
+  const folder = written('path') ?? (hasHome && login ? `${root}/${login}` : root);
   const {
     data: listed,
     error,
