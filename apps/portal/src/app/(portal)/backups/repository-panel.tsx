@@ -34,7 +34,7 @@ export function RepositoryPanel() {
   };
   if (!repository.data || !settings.data)
     return <Awaited error={repository.error ?? settings.error} onRetry={refresh} height={110} />;
-  const { location, passwordFile, nextRunAt } = repository.data.backupRepository;
+  const { location, passwordFile, nextRunAt, scheduled } = repository.data.backupRepository;
   const stored = settings.data.settings.find(({ key }) => key === SCHEDULE)?.value ?? 'null';
   const schedule = JSON.parse(stored) as Record<string, string | number> | null;
   const saved = JSON.parse(
@@ -68,8 +68,10 @@ export function RepositoryPanel() {
       </Section>
       <Section title={t('schedule')} aside={editButton('schedule')}>
         <Text size="sm">
-          {schedule ? `${schedule.cron} (${schedule.timeZone})` : t('noSchedule')}
-          {schedule && nextRunAt && ` · ${t('nextRun', { at: moment(nextRunAt) })}`}
+          {schedule
+            ? `${schedule.cron} (${schedule.timeZone})`
+            : t(scheduled === 'control-plane' ? 'controlPlaneOnly' : 'noSchedule')}
+          {nextRunAt && ` · ${t('nextRun', { at: moment(nextRunAt) })}`}
         </Text>
         {schedule && (
           <Text size="sm" c="dimmed">
