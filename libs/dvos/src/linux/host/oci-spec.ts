@@ -43,8 +43,8 @@ export interface OciOptions {
   maxOpenFiles?: number;
   /** Its programs may enable AMX, so it cannot be saved. */
   allowsAmx?: boolean;
-  /** `fallocate` and its like fail, as they could fill the pool. */
-  deniesInstantSpace?: boolean;
+  /** Otherwise `fallocate` and its like fail, as they could fill the pool. A build has no pool, and may use them. */
+  allowsInstantSpace?: boolean;
   /** A step of an image build: it runs as root of the user namespace, on a writable root. */
   build?: boolean;
 }
@@ -100,7 +100,7 @@ export function ociSpec(options: OciOptions) {
       rootfsPropagation: 'private',
       maskedPaths: MASKED.map((name) => `/proc/${name}`),
       readonlyPaths: READ_ONLY.map((name) => `/proc/${name}`),
-      seccomp: seccompProfile(options),
+      seccomp: seccompProfile({ allowsInstantSpace: options.build, ...options }),
     },
   };
 }

@@ -80,11 +80,11 @@ const WITHOUT_INSTANT_SPACE = [
   fail(['copy_file_range'], ENOSYS),
 ];
 
-export const seccompProfile = ({ allowsAmx = false, deniesInstantSpace = false }) => ({
+export const seccompProfile = ({ allowsAmx = false, allowsInstantSpace = false }) => ({
   defaultAction: 'SCMP_ACT_ALLOW',
   syscalls: [
     ...ALWAYS,
     ...(allowsAmx ? [] : WITHOUT_AMX),
-    ...(deniesInstantSpace ? WITHOUT_INSTANT_SPACE : []),
+    ...(allowsInstantSpace ? [] : WITHOUT_INSTANT_SPACE),
   ],
 });
