@@ -263,6 +263,8 @@ export const LinuxServices = {
   'home.foreignFiles': { params: z.object({}), result: z.array(ForeignFile) },
   /** With personal accounts: puts the pool's quota this many steps past the limit (`quotaStepOf`). */
   'home.extendQuota': { params: z.object({ steps: z.int().min(1).max(MAX_QUOTA_STEPS) }), result: Done },
+  /** Puts the new folder of a restore under the quota of `/home`, if that has one. */
+  'home.shareQuota': { params: z.object({ session: z.uuid() }), result: Done },
   /** The node's room for scratch disks: without this slice's disks, and without anybody's. */
   'scratch.measure': { params: z.object({}), result: z.object({ offeredMiB: z.int(), maxMiB: z.int() }) },
   /** Removes the copy of a task's scratch disk from the pool. */

@@ -49,6 +49,7 @@ export const VmServices = {
     params: z.object({ slot: Slot, uptimeSeconds: z.number() }),
     result: z.object({ peer: z.string().optional() }),
   },
+  'home.shareQuota': LinuxServices['home.shareQuota'],
   'sftp.install': LinuxServices['sftp.install'],
   /** Makes the disk image `/applications/<name>.img`. */
   'vm.packApplication': { params: z.object({ name: ApplicationName }), result: Done },

@@ -1,6 +1,7 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { poll } from '@drvs/drvmm-core/async';
 import { initPool, POOL_MARKER } from '@drvs/drvmm-core/storage';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
@@ -77,6 +78,28 @@ describeAsRoot('the folder of a DRVM', () => {
       [2, 3].map((gib) => `${gib * 2 ** 30} ${created.uid}`),
     );
   });
+
+  test('shares its quota with the folder of a restore, which doubles it', async () => {
+    initPool(path);
+    const command = join(root, 'quota');
+    const script = `echo "\${1##*/} $2 $3" >>${root}/calls; case $1 in */trash/*) ln -s /dev/full "$1/256" ;; esac`;
+    fs.writeFileSync(command, `#!/bin/sh\n${script}`, { mode: 0o755 });
+    fs.mkdirSync(join(root, 'node1/id1'), { recursive: true });
+    const pool = new Pool(path, join(root, 'node1'), { warn() {} }, command);
+    const imports = join(await pool.folderOf(created), 'state/import');
+    fs.mkdirSync(join(imports, 'new'), { recursive: true });
+    fs.symlinkSync(root, join(imports, 'link'));
+    const calls = () => fs.readFileSync(join(root, 'calls'), 'utf8').trim().split('\n');
+    const quota = (name, times) => `${name} ${times * (2 ** 30 + 2 ** 24)} ${created.uid}`;
+
+    await expect(pool.shareQuota(created, 'link')).rejects.toThrow('cannot be given a quota');
+    await pool.shareQuota(created, 'new');
+    expect(calls().slice(-2)).toEqual([quota('home', 2), quota('new', 2)]);
+    fs.rmSync(imports, { recursive: true });
+    expect(
+      await poll(() => calls().at(-1) === quota('home', 1), { timeoutMs: 50_000, intervalMs: 100 }),
+    ).toBe(true);
+  }, 60_000);
 
   test('is created once by nodes that race, and follows a change of its uids', async () => {
     const id = initPool(path);

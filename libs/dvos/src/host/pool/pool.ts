@@ -77,6 +77,9 @@ pwd -P`;
 const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
 const DISCARD = `${ENTER}${REFRESH} && mv -T "drvms/$2" "trash/$2.$3" && exit
 ${REFRESH} && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
+/** As SET_LIMIT, for a folder whose path the DRVM's supervisor could have made a link. */
+const SET_STAGING_LIMIT = `${ENTER}[ "$(realpath -e "$3")" = "$(pwd -P)/$3" ] || { echo 'it is missing' >&2; exit 1; }\n${SET_LIMIT}`;
+const HAS_IMPORTS = `${ENTER}[ -n "$(ls -A "drvms/$2/state/import" 2>/dev/null)" ]`;
 const MEASURE = `${ENTER}stat -f -c '%b %f %a %S' .`;
 const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;
 
@@ -96,6 +99,8 @@ export class Pool {
   readonly #health: PoolHealth;
   /** By DRVM, the limit that was last applied. */
   readonly #limits = new Map<string, { homeGiB: number; hasQuota: boolean }>();
+  /** By DRVM, those whose quota is doubled for a restore. */
+  readonly #restoring = new Map<string, PoolClaim>();
   /** By DRVM. A change of owner can take longer than a caller waits. */
   readonly #opening = new Map<string, Promise<CommandResult>>();
   /** Whether a quota other than MooseFS's holds in this pool. */
@@ -257,14 +262,15 @@ export class Pool {
    * Sets the directory quota, where the pool has one. Otherwise the supervisor measures.
    * @param steps with personal accounts, how far the primary wants the quota past the limit
    */
-  async setLimit({ drvmId, homeGiB, uid, hasPersonalAccounts }: PoolClaim, steps?: number): Promise<void> {
+  async setLimit(claim: PoolClaim, steps?: number): Promise<void> {
+    const { drvmId, homeGiB, uid } = claim;
     if (steps === undefined && this.#limits.get(drvmId)?.homeGiB === homeGiB) return;
-    const marginBytes = hasPersonalAccounts ? (steps ?? 1) * quotaStepOf(homeGiB * GIB) : QUOTA_MARGIN_BYTES;
+    if (this.#restoring.has(drvmId)) this.#restoring.set(drvmId, claim);
     try {
       this.requireUsable();
       let result = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(homeGiB * GIB));
       if (result.code === MISSING && (await this.#proveQuota()).code === 0) {
-        const args = [`drvms/${drvmId}/home`, String(homeGiB * GIB + marginBytes), String(uid)];
+        const args = [`drvms/${drvmId}/home`, this.#quotaOf(claim, steps), String(uid)];
         result = await this.#run(`${ENTER}${SET_LIMIT}`, this.quotaCommand, ...args);
       }
       const { code, error } = result;
@@ -273,6 +279,35 @@ export class Pool {
       this.#limits.set(drvmId, { homeGiB, hasQuota: code === 0 });
     } catch (error) {
       this.log.warn({ drvm: drvmId }, (error as Error).message);
+    }
+  }
+
+  /**
+   * A file cannot be renamed into another project, so a restore must write its files in that of `/home`.
+   * The quota is doubled until the former files are gone.
+   */
+  async shareQuota(claim: PoolClaim, session: string): Promise<void> {
+    const { drvmId, uid } = claim;
+    if (this.#health.isMooseFs || (await this.#proveQuota()).code !== 0) return;
+    this.#restoring.set(checkDrvmId(drvmId), claim);
+    await this.setLimit(claim, 1);
+    const args = [`drvms/${drvmId}/state/import/${session}`, this.#quotaOf(claim), String(uid)];
+    const { code, error } = await this.#run(SET_STAGING_LIMIT, this.quotaCommand, ...args);
+    if (code !== 0) throw this.#failed('the folder of the restore cannot be given a quota', error);
+  }
+
+  /** In bytes. */
+  #quotaOf({ drvmId, homeGiB, hasPersonalAccounts }: PoolClaim, steps = 1): string {
+    const marginBytes = hasPersonalAccounts ? steps * quotaStepOf(homeGiB * GIB) : QUOTA_MARGIN_BYTES;
+    return String((homeGiB * GIB + marginBytes) * (this.#restoring.has(drvmId) ? 2 : 1));
+  }
+
+  async #endRestores(): Promise<void> {
+    for (const [drvmId, claim] of this.#restoring) {
+      if ((await runOnPool(HAS_IMPORTS, this.path!, drvmId)).code === 0) continue;
+      if (this.#restoring.get(drvmId) !== claim) continue;
+      this.#restoring.delete(drvmId);
+      await this.setLimit(claim, 1);
     }
   }
 
@@ -290,6 +325,7 @@ export class Pool {
     const { code, error } = await this.#run(DISCARD, checkDrvmId(drvmId), randomUUID());
     if (code !== 0 && code !== MISSING) throw this.#failed('the folder of the DRVM cannot be deleted', error);
     this.#limits.delete(drvmId);
+    this.#restoring.delete(drvmId);
     this.#trash = 'unknown';
     void this.#emptyTrash();
     return code === 0;
@@ -302,10 +338,10 @@ export class Pool {
     this.#pollAfter(delayMs, isUsable);
   }
 
-  #pollAfter(delayMs: number, emptiesTrash = false): void {
+  #pollAfter(delayMs: number, isUsable = false): void {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
-      if (emptiesTrash) void this.#emptyTrash();
+      if (isUsable) void Promise.all([this.#emptyTrash(), this.#endRestores()]);
       void this.#poll();
     }, delayMs).unref();
   }

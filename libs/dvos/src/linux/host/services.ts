@@ -86,6 +86,8 @@ const HANDLERS: Handlers = {
     foreignFilesOf(tasks.all, (uid) => hostUid(resources.spec, uid)),
   'home.extendQuota': ({ resources: { node, spec } }, { steps }) =>
     node.pool.setLimit(poolClaimOf(spec), steps),
+  'home.shareQuota': ({ resources: { node, spec } }, { session }) =>
+    node.pool.shareQuota(poolClaimOf(spec), session),
   'scratch.measure': ({ tasks }) => tasks.scratch.measure(tasks.all.map(({ identity }) => identity)),
   'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
   'task.usage': ({ tasks }, { brake, brakes, hasColleagues = false }) => {

@@ -6,6 +6,7 @@ import { DrvsError, type KnownFiles, msg, withBody } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
+import { poolReserveOf } from '../../host/pool/pool-reserve.js';
 import { ChangeFilter } from './change-filter.js';
 import { Directory, unless } from './directory.js';
 import { fileError } from './file-errors.js';
@@ -25,9 +26,9 @@ export const RECOVER = 'home.recover';
 const IMPORTS = 'import';
 /** On MooseFS, restored files need the flags that those created in /home inherit. */
 const INHERIT_FLAGS = `cd "$1" && [ ! -e "$(stat -c %m .)/.masterinfo" ] || mfscopyeattr home "state/${IMPORTS}/$2"`;
-const FREE_BLOCKS = `stat -f -c '%a %S' "$1/state"`;
 /** The quotas of MooseFS (FUSE) and CephFS count the length of a file, with its holes. */
 const QUOTAS_BY_LENGTH = [0x6573_5546, 0x00c3_6400];
+const FREE_BLOCKS = `stat -f -c '%b %a %S' "$1/state"`;
 
 export class HomeArchives {
   #export: { session: string; tree: HomeExport; sequence: number; idle: NodeJS.Timeout } | null = null;
@@ -67,8 +68,9 @@ export class HomeArchives {
       checkImport(async () => {
         requireWithinDisk(this.usage, (await this.#countsHoles()) ? bytes : dataBytes);
         const { code, line } = await this.access.command(FREE_BLOCKS, this.home.folder);
-        const [blocks = 0, blockBytes = 0] = line.split(' ').map(Number);
-        if (code === 0) requireFreeBytes(this.access.pool, blocks * blockBytes, dataBytes, files);
+        const [blocks = 0, available = 0, blockBytes = 0] = line.split(' ').map(Number);
+        const spareBytes = Math.max(0, available * blockBytes - poolReserveOf(blocks * blockBytes));
+        if (code === 0) requireFreeBytes(this.access.pool, spareBytes, dataBytes, files);
       }),
     'archive.beginImport': async ({ session }) => {
       this.#endImport();

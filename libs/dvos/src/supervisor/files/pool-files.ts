@@ -85,7 +85,15 @@ export class PoolFiles {
     const probePath = async (): Promise<string> =>
       LinuxServices['home.backupProbe'].result.parse((await agent!('home.backupProbe', {})).result).path;
     this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage, probePath);
-    this.methods = { ...this.methodsAs(undefined), ...this.#archives.methods };
+    this.methods = {
+      ...this.methodsAs(undefined),
+      ...this.#archives.methods,
+      'archive.beginImport': async (params, context) => {
+        const begun = await this.#archives.methods['archive.beginImport'](params, context);
+        await agent?.('home.shareQuota', { session: params.session });
+        return begun;
+      },
+    };
   }
 
   /** A supervisor must start no other child process. */

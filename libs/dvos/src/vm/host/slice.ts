@@ -174,6 +174,7 @@ export class VmHostSlice implements HostSlice {
       'vm.findPeer': async (guest) => ({
         peer: trackedPeer(await this.#network.listUplinkFlows(), guest),
       }),
+      'home.shareQuota': ({ session }) => this.node.pool.shareQuota(poolClaimOf(this.#spec), session),
       'sftp.install': async () =>
         installSftpServer(applicationsFolderOf(await this.node.pool.pathOf(this.drvmId))),
       'vm.packApplication': async ({ name }) =>
