@@ -106,7 +106,8 @@ export class DiskGuard {
     const { files, nodes } = this.deps;
     const [before, space] = [this.#space, await files.poolSpace()];
     this.#space = space;
-    this.#grown.bytes += Math.max(0, (before?.freeBytes ?? 0) - space.freeBytes);
+    const lostBytes = Math.max(0, (before?.freeBytes ?? 0) - space.freeBytes);
+    this.#grown.bytes += lostBytes;
     this.#grown.files += Math.max(0, (before?.freeFiles ?? 0) - space.freeFiles);
     if (!this.#measuring && (this.#rest.hasPassed || this.#isUrgent(space))) await this.#measureIfDue(space);
     const former = JSON.stringify([this.round, this.brakes]);
@@ -115,7 +116,10 @@ export class DiskGuard {
     this.#continueReleased();
     // Under a brake, the agents poll.
     if (this.round !== undefined) return IDLE_POLL_MS;
-    const waitMs = pollMsFor(this.#unwatchedBytes(space) - this.#grown.bytes);
+    // A quiet pool with much room is not worth frequent checks.
+    const minMs =
+      lostBytes > WATCHED_BYTES ? 0 : Math.min(IDLE_POLL_MS, pollMsFor(space.freeBytes * GRACE.ofPool));
+    const waitMs = Math.max(minMs, pollMsFor(this.#unwatchedBytes(space) - this.#grown.bytes));
     return Number.isFinite(space.allowedFiles) ? Math.min(IDLE_POLL_MS, waitMs) : waitMs;
   }
 
