@@ -102,9 +102,8 @@ describeAsRoot('A small pool without quotas', () => {
       ['a shared mapping', 'shared', MAPPED],
       ['a deleted file', 'shared', 'exec >large; rm large; cat /dev/zero'],
       ["one person's writers", 'personal', `: mine; ${ENDLESS} & ${ENDLESS}`],
-    ])('%s stay near the limit of 1 GiB, and the other department writes on', async (name, drvm, script) => {
+    ])('%s stay near the limit of 1 GiB, and the other department writes on', async (_name, drvm, script) => {
       await untilStopped(drvm, script);
-      console.log(name, usedMiB());
       expect(usedMiB()).toBeLessThan(1_700);
       await expectRows();
     });
@@ -112,7 +111,6 @@ describeAsRoot('A small pool without quotas', () => {
     test('in an overcommitted pool, only the DRVM that grows is stopped', async () => {
       host(`fallocate -l ${pool().bavail * pool().bsize - 800 * MIB} pool/filler`);
       await untilStopped('shared', ': over; while :; do head -c 8M /dev/zero; sleep 0.03; done >large');
-      console.log('over', (pool().bavail * pool().bsize) / MIB);
       await expectRows();
     });
 
@@ -121,7 +119,6 @@ describeAsRoot('A small pool without quotas', () => {
         'shared',
         ': empty; mkdir large; for ((n = 0; ; n++)); do : >large/$n; ((n % 100)) || sleep 0.02; done',
       );
-      console.log('inodes', pool().ffree);
       expect(pool().ffree).toBeGreaterThan(6_000);
       await expectRows();
     });
