@@ -2,7 +2,7 @@
 import { describe, test } from '@jest/globals';
 import { testWith } from './requirements.js';
 
-const isLab = process.env.TEST_LAB === '1';
+export const isLab = process.env.TEST_LAB === '1';
 /** Defines nothing, so that the case counts as neither passed nor skipped. */
 const omit = () => {};
 

@@ -82,8 +82,16 @@ function collect(child: ChildProcess, input?: string): Promise<CommandResult> {
 /** @param args more for `./drvs up`, for instance `--no-demo` */
 export const startStack = (...args: string[]): Promise<Stack> => startStackFrom(ROOT, args);
 
-/** A stack of the version of DRVS that is in `checkout`. */
-export async function startStackFrom(checkout: string, args: string[], variables = {}): Promise<Stack> {
+/**
+ * A stack of the version of DRVS that is in `checkout`.
+ * @param prepare fills the data folder before the first start
+ */
+export async function startStackFrom(
+  checkout: string,
+  args: string[],
+  variables = {},
+  prepare?: (data: string) => Promise<void>,
+): Promise<Stack> {
   let command = join(checkout, 'drvs');
   const folder = await mkdtemp(join(tmpdir(), 'drvs-stack-'));
   const data = join(folder, 'data');
@@ -111,6 +119,10 @@ export async function startStackFrom(checkout: string, args: string[], variables
     await rm(folder, { recursive: true, force: true });
   };
 
+  await prepare?.(data).catch(async (error) => {
+    await down();
+    throw error;
+  });
   const up = start(['up', '--detach', '--port', String(port), '--data', data, ...args]);
   const timer = setTimeout(() => up.kill('SIGKILL'), UP_TIMEOUT_MS);
   const result = await collect(up);
