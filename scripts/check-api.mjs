@@ -1,4 +1,4 @@
-// Compares apps/api/openapi.json and apps/api/schema.graphql with those of each release, from git. Any break fails.
+// Compares apps/api/openapi.json and apps/api/schema.graphql with those of the latest release, from git. Any break fails.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,15 +27,16 @@ function readAt(commit, path) {
 }
 
 const current = apiOf((path) => readFileSync(join(root, path), 'utf8'));
-for (const { version, commit } of RELEASES) {
-  const released = apiOf((path) => readAt(commit, path));
-  const broken = [
-    ...breakingChanges(released.rest, current.rest).map((text) => `REST     ${text}`),
-    ...findBreakingChanges(released.graphql, current.graphql).map(
-      ({ description }) => `GraphQL  ${description}`,
-    ),
-  ];
-  if (broken.length === 0) continue;
+// It passed this check against the release before it.
+const { version, commit } = RELEASES.at(-1);
+const released = apiOf((path) => readAt(commit, path));
+const broken = [
+  ...breakingChanges(released.rest, current.rest).map((text) => `REST     ${text}`),
+  ...findBreakingChanges(released.graphql, current.graphql).map(
+    ({ description }) => `GraphQL  ${description}`,
+  ),
+];
+if (broken.length > 0) {
   console.error(
     `The API breaks programs written for ${version} (${commit}):\n\n  ${broken.join('\n  ')}\n\n` +
       'Keep what there was, and add beside it.',

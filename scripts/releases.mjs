@@ -1,4 +1,4 @@
-// The released versions, oldest first. scripts/check-api.mjs and test/compatibility hold the code to each of them.
+// The released versions, oldest first. The code must open the data of each, and keep the interfaces of the last.
 export const RELEASES = [
   { version: '0.1.0', commit: 'de21ccb' },
   { version: '0.2.0', commit: '18d6990b' },

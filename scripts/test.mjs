@@ -216,7 +216,7 @@ const recordDurations = (files) =>
     `${JSON.stringify(Object.fromEntries(durationsOf(files).sort()), null, 2)}\n`,
   );
 
-/** Ahead of the tests, whose workers would wait for each other's builds. They report a build that fails. */
+/** Ahead of the lab's tests, whose workers would wait for each other's builds. They report a build that fails. */
 async function buildReleases() {
   for (const { commit } of RELEASES)
     if (!interrupted) await run('test/compatibility/build-release.sh', [commit]);
@@ -273,7 +273,7 @@ const failures = [];
 try {
   let isBuilt = true;
   // Beside the build, which leaves a processor idle.
-  const releases = covers('releases') && !isQuickRun ? buildReleases() : null;
+  const releases = options.lab && covers('releases') ? buildReleases() : null;
   // Some tests of the lab package or serve the portal without `drvs up`, which would build it.
   if (paths.length === 0 || options.lab) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;

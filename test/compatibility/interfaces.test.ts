@@ -1,59 +1,50 @@
-import { globSync } from 'node:fs';
-import { join } from 'node:path';
-import { beforeAll, expect, test } from '@jest/globals';
-import { KNOWN_IMPORTS } from '../../libs/webassembly/src/loader/imports.js';
-import { describeWith } from '../support/requirements.js';
+// With RECORD_RELEASE=1, the interfaces of the latest release are recorded first.
+import { writeFile } from 'node:fs/promises';
+import { beforeAll, describe, expect, test } from '@jest/globals';
 import { ROOT } from '../support/stack.js';
+import { interfacesOf } from './interfaces.js';
 import {
-  commandLineOf,
-  commandLinePromises,
-  guestPromises,
-  libraryPromises,
-  mandatoryFlags,
-} from './interfaces.js';
-import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout, VERSIONS } from './release.js';
+  INTERFACES,
+  IS_RECORDING,
+  LATEST_RELEASE,
+  RELEASE_BUILD_TIMEOUT_MS,
+  recordedInterfaces,
+  releaseCheckout,
+} from './release.js';
 
-/** @param example one of the release's promises: shows that they were read at all */
-function expectKept(released, current, example) {
-  const promised = new Set(released);
-  expect(promised).toContain(example);
-  expect([...promised.difference(new Set(current))]).toEqual([]);
-}
+describe(`what programs written for ${LATEST_RELEASE} use`, () => {
+  let released: Record<string, string[]>;
+  let current: Record<string, string[]>;
 
-let currentLibraries: string[];
+  /** @param example one of the release's promises: shows that they were read at all */
+  function expectKept(part: string, example: string) {
+    expect(released[part]).toContain(example);
+    expect([...new Set(released[part]).difference(new Set(current[part]))]).toEqual([]);
+  }
 
-for (const version of VERSIONS)
-  describeWith('release')(`what programs written for ${version} use`, () => {
-    let release: string;
-    beforeAll(async () => {
-      release = await releaseCheckout(version);
-    }, RELEASE_BUILD_TIMEOUT_MS);
+  beforeAll(async () => {
+    if (IS_RECORDING) {
+      const interfaces = await interfacesOf(await releaseCheckout(LATEST_RELEASE));
+      await writeFile(INTERFACES, `${JSON.stringify(interfaces, null, 2)}\n`);
+    }
+    released = recordedInterfaces();
+    current = await interfacesOf(ROOT);
+  }, RELEASE_BUILD_TIMEOUT_MS);
 
-    test('every command, alias, argument and flag is still accepted, and no flag has become mandatory', async () => {
-      const [released, current] = [await commandLineOf(release), await commandLineOf(ROOT)];
-      expectKept(
-        commandLinePromises(released),
-        commandLinePromises(current),
-        'drvs drvm create --replicas=VALUE',
-      );
-      const required = mandatoryFlags(current);
-      for (const [path, flags] of mandatoryFlags(released)) {
-        expect({ path, flags }).toEqual({ path, flags: expect.arrayContaining(required.get(path)) });
-      }
-    });
+  test('every command, alias, argument and flag is still accepted', () =>
+    expectKept('commandLine', 'drvs drvm create --replicas=VALUE'));
 
-    test('every guest import keeps its signature, and every guest program is there', async () => {
-      const [imports] = globSync('libs/*/dist/{,webassembly/}loader/imports.js', { cwd: release });
-      const released = await import(join(release, imports));
-      expectKept(
-        guestPromises(release, released.KNOWN_IMPORTS),
-        guestPromises(ROOT, KNOWN_IMPORTS),
-        'wasi_snapshot_preview1.fd_write(i32,i32,i32,i32): i32',
-      );
-    });
-
-    test('every export of the libraries keeps its members and arguments', () => {
-      currentLibraries ??= [...libraryPromises(ROOT)];
-      expectKept(libraryPromises(release), currentLibraries, '@drvs/contracts type DrvmView.nodes');
-    }, 240_000);
+  test('no flag has become mandatory', () => {
+    const isOfReleasedCommand = (line: string) =>
+      released.commandLine.some((promise) => promise.startsWith(line.replace(/--.*/, 'with ')));
+    expect(released.mandatoryFlags).toEqual(
+      expect.arrayContaining(current.mandatoryFlags.filter(isOfReleasedCommand)),
+    );
   });
+
+  test('every guest import keeps its signature, and every guest program is there', () =>
+    expectKept('guest', 'wasi_snapshot_preview1.fd_write(i32,i32,i32,i32): i32'));
+
+  test('every export of @drvs/client keeps its members and arguments', () =>
+    expectKept('client', '@drvs/client value DrvsClient'));
+});

@@ -2,6 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
+import { leavesOf } from '../../apps/cli/src/command-tree.js';
 
 /** Variadic calls are listed up to this many arguments. */
 const MAX_ARGUMENTS = 12;
@@ -9,7 +10,7 @@ const MAX_ARGUMENTS = 12;
 const argumentCounts = (min, max) =>
   Array.from({ length: Math.min(max, MAX_ARGUMENTS) - min + 1 }, (_, index) => min + index);
 
-export async function commandLineOf(checkout) {
+async function commandLineOf(checkout) {
   const { buildProgram } = await import(join(checkout, 'apps/cli/src/program.ts'));
   const { Shell } = await import(join(checkout, 'apps/cli/src/shell.ts'));
   return buildProgram(new Shell({}));
@@ -22,7 +23,7 @@ function* commandsOf(command, path = 'drvs') {
   }
 }
 
-export function* commandLinePromises(program) {
+function* commandLinePromises(program) {
   for (const { command, path } of commandsOf(program)) {
     const args = command.registeredArguments;
     const max = args.at(-1)?.variadic ? Infinity : args.length;
@@ -42,27 +43,26 @@ export function* commandLinePromises(program) {
   }
 }
 
-/** The flags that each command requires. */
-export const mandatoryFlags = (program) =>
-  new Map(
-    commandsOf(program).map(({ command, path }) => [
-      path,
-      command.options.filter(({ mandatory }) => mandatory).map(({ long }) => long),
-    ]),
-  );
+/** The flags that commands require. Of these lines, a later version must have no more. */
+function* mandatoryFlags(program) {
+  for (const { command, path } of commandsOf(program))
+    for (const { long, mandatory } of command.options) if (mandatory) yield `${path} ${long}`;
+}
 
 /** The imports that a guest module may use, and the programs that it finds in a DRVM. */
-export const guestPromises = (checkout, imports) => [
+const guestPromises = (checkout, imports) => [
   ...imports.map(({ module, name, parameters, results }) => `${module}.${name}(${parameters}): ${results}`),
   ...globSync('*.wasm', { cwd: join(checkout, 'libs/dvos/dist/guest') }),
   ...readFileSync(join(checkout, 'libs/dvos/dist/guest/userland.names'), 'utf8').split(/\s+/),
 ];
 
-/** Each export of each library, its public members, and the numbers of arguments that they take. */
-export function* libraryPromises(checkout) {
+/** Each export of `@drvs/client`, its public members, and the numbers of arguments that they take. */
+function* clientPromises(checkout) {
   const { compilerOptions } = JSON.parse(readFileSync(join(checkout, 'tsconfig.json'), 'utf8'));
   const { options } = ts.convertCompilerOptionsFromJson(compilerOptions, checkout);
-  const entries = Object.entries(compilerOptions.paths).map(([name, [file]]) => [name, join(checkout, file)]);
+  const entries = Object.entries(compilerOptions.paths)
+    .filter(([name]) => name.startsWith('@drvs/client'))
+    .map(([name, [file]]) => [name, join(checkout, file)]);
   const program = ts.createProgram(
     entries.map(([, file]) => file),
     { ...options, pathsBasePath: checkout },
@@ -103,4 +103,17 @@ export function* libraryPromises(checkout) {
       }
     }
   }
+}
+
+export async function interfacesOf(checkout) {
+  const program = await commandLineOf(checkout);
+  const { KNOWN_IMPORTS } = await import(join(checkout, 'libs/webassembly/dist/loader/imports.js'));
+  const parts = {
+    commands: leavesOf(program).map(({ path }) => path),
+    commandLine: commandLinePromises(program),
+    mandatoryFlags: mandatoryFlags(program),
+    guest: guestPromises(checkout, KNOWN_IMPORTS),
+    client: clientPromises(checkout),
+  };
+  return Object.fromEntries(Object.entries(parts).map(([name, lines]) => [name, [...new Set(lines)].sort()]));
 }

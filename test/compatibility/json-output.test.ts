@@ -1,4 +1,4 @@
-// With RECORD_RELEASE=1 the script runs on the latest release, and json-output.jsonl is written from its results.
+// With RECORD_RELEASE=1 the script runs on the latest release, and recorded/json-output.jsonl is written from its results.
 import { readFileSync } from 'node:fs';
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { afterAll, expect, test } from '@jest/globals';
 import ssh2 from 'ssh2';
-import { leavesOf } from '../../apps/cli/src/command-tree.js';
 import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
 import { localPowerSocket } from '../../apps/cli/src/stack/local-power.js';
 import { program } from '../../libs/dvos/src/host/programs.js';
@@ -16,14 +15,16 @@ import { tarOf } from '../support/image-archives.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
-import { commandLineOf } from './interfaces.js';
 import { breaksOf, shapeOf } from './json-shape.js';
-import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout, VERSIONS } from './release.js';
+import {
+  IS_RECORDING,
+  LATEST_RELEASE,
+  recordedFile,
+  recordedInterfaces,
+  releaseCheckout,
+} from './release.js';
 
-/** It passed this test against the release before it, so its fields include theirs. */
-const RELEASE = VERSIONS.at(-1);
-
-const RECORDED = join(import.meta.dirname, 'json-output.jsonl');
+const RECORDED = recordedFile('json-output.jsonl');
 const linesOf = (path) => readFileSync(path, 'utf8').match(/^[^#\n].*/gm);
 const SCRIPT = linesOf(join(import.meta.dirname, 'commands.txt')).map(
   (line) => /^(?:(?<name>\w+) = )?(?<until>until )?(?<command>.*)/.exec(line).groups,
@@ -38,10 +39,8 @@ const NOT_IN_SCRIPT = [
   ...['totp enable', 'totp disable', 'totp recovery-codes'],
   ...['app open', 'folder add', 'folder remove', 'switch', 'job requeue', 'guest restart', 'guest reset'],
   ...['node refresh', 'image capture', 'guest set', 'account transfer'],
-  // It needs a guest, so stored/guests.ts compares its fields.
-  'guest list',
-  // Likewise, in stored/imported-guests.ts.
-  'guest export',
+  // They need a guest, so stored/imported-guests.ts compares their fields.
+  ...['guest list', 'guest export'],
   // They run on the API's host, without the API.
   ...['user recover', 'secret rekey'],
 ];
@@ -134,23 +133,18 @@ test('a field that is removed or changes its type is a break, and one that is ad
   ]);
 });
 
-testWith('release')(
-  `the script has every command of ${RELEASE} but the listed ones`,
-  async () => {
-    const released = leavesOf(await commandLineOf(await releaseCheckout(RELEASE))).map(({ path }) => path);
-    const isUsed = (path) => SCRIPT.some(({ command }) => `${command} `.startsWith(`${path} `));
-    expect(released.filter((path) => !isUsed(path)).sort()).toEqual(NOT_IN_SCRIPT.toSorted());
-  },
-  RELEASE_BUILD_TIMEOUT_MS,
-);
+test(`the script has every command of ${LATEST_RELEASE} but the listed ones`, () => {
+  const isUsed = (path) => SCRIPT.some(({ command }) => `${command} `.startsWith(`${path} `));
+  expect(recordedInterfaces().commands.filter((path) => !isUsed(path))).toEqual(NOT_IN_SCRIPT.toSorted());
+});
 
 testWith('restic', 'micromamba')(
-  `the script runs, and gets every --json field that ${RELEASE} printed`,
+  `the script runs, and gets every --json field that ${LATEST_RELEASE} printed`,
   async () => {
-    const checkout = process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT;
+    const checkout = IS_RECORDING ? await releaseCheckout(LATEST_RELEASE) : ROOT;
     await start(checkout);
     const current = await runScript();
-    if (process.env.RECORD_RELEASE)
+    if (IS_RECORDING)
       await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
     const released = linesOf(RECORDED)
       .map((line) => JSON.parse(line))

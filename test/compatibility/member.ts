@@ -1,35 +1,42 @@
 import { expect } from '@jest/globals';
 import { eventually } from '../support/stack.js';
-import type { ReleaseStack } from './release-stack.js';
+import type { StoredSite } from './stored-site.js';
 
-/** A member of the department `physics`, who acts with a token of their own. */
+/** Signs a user in with a password. @returns a function that posts within that session */
+export async function signIn(site: StoredSite, name: string, password: string) {
+  const post = (path: string, body: object, headers = {}) =>
+    fetch(`${site.stack.url}/api/v1/${path}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(body),
+    });
+  const login = await post('auth/login', { name, password });
+  const session = {
+    cookie: login.headers.get('set-cookie').split(';')[0],
+    'x-csrf-token': (await login.json()).csrfToken,
+  };
+  return async (path: string, body: object) => (await post(path, body, session)).json();
+}
+
+/** A member of the department `physics`, whom the release creates and who acts with a token of their own. */
 export class Member {
-  #token: string;
+  readonly #stored: { token?: string };
 
   constructor(
-    private readonly site: ReleaseStack,
+    private readonly site: StoredSite,
     readonly name: string,
-  ) {}
-
-  async create(): Promise<void> {
-    const { site, name } = this;
-    const { password } = await site.rest('POST', 'users', { name, tenant: 'physics', role: 'member' });
-    const post = (path: string, body: object, headers = {}) =>
-      fetch(`${site.stack.url}/api/v1/${path}`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json', ...headers },
-        body: JSON.stringify(body),
-      });
-    const login = await post('auth/login', { name, password });
-    const session = {
-      cookie: login.headers.get('set-cookie').split(';')[0],
-      'x-csrf-token': (await login.json()).csrfToken,
-    };
-    this.#token = (await (await post('tokens', { name, role: 'member' }, session)).json()).token;
-    expect(this.#token).toBeDefined();
+  ) {
+    this.#stored = site.store(`member ${name}`, async () => {
+      const { password } = await site.rest('POST', 'users', { name, tenant: 'physics', role: 'member' });
+      const post = await signIn(site, name, password);
+      const { token } = await post('tokens', { name, role: 'member' });
+      expect(token).toBeDefined();
+      return { token };
+    });
   }
 
-  rest = (method: string, path: string, sent?: object) => this.site.rest(method, path, sent, this.#token);
+  rest = (method: string, path: string, sent?: object) =>
+    this.site.rest(method, path, sent, this.#stored.token);
 
   /** @returns the job's path in the API */
   async submit(drvm: string, script: string, ...options: string[]): Promise<string> {

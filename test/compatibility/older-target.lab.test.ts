@@ -30,7 +30,7 @@ describeAsRoot('A cluster in which only node3 still runs 0.4.0', () => {
         );
       }
       await site.drvs(
-        'drvm create lab --dvos linux --tenant physics --cpu 3 --memory 1500Mi --disk 3Gi --nodes 3',
+        'drvm create lab --dvos linux --accounts shared --tenant physics --cpu 3 --memory 1500Mi --disk 3Gi --nodes 3',
       );
     });
 

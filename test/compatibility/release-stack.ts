@@ -11,6 +11,7 @@ import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/
 import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
 
 export const NODES = ['node1', 'node2', 'node3'];
+export const CLI_CONFIGURATION = '.config/drvs/config.json';
 
 /** A stack with the department `physics` that a release starts before the tests of a block, and this code takes over. */
 export class ReleaseStack {
@@ -19,25 +20,27 @@ export class ReleaseStack {
 
   /** @param environment more variables for the stack, which an earlier hook may fill in */
   constructor(
-    version: string,
+    readonly version: string,
     readonly nodes = NODES,
-    environment: Record<string, string> = {},
+    readonly environment: Record<string, string> = {},
   ) {
-    beforeAll(async () => {
-      this.checkout = await releaseCheckout(version);
-      // 0.1.0 works only with a database in UTC.
-      const variables = version === '0.1.0' ? { TZ: 'UTC' } : { DRVS_SSH_PORT: '0' };
-      this.stack = await startStackFrom(
-        this.checkout,
-        ['--no-demo', '--no-portal', '--nodes', String(nodes.length)],
-        { ...variables, ...environment },
-      );
-      await this.drvs('tenant create physics cpu=40');
-      // On a busy host, the restart of an agent must not be taken for the loss of its node.
-      await this.stack.rest('PUT', 'failures/settings', { mode: 'off' });
-      for (const node of nodes) await this.drvs(`node inventory ${node} set cpu.ratio=12`);
-    }, RELEASE_BUILD_TIMEOUT_MS);
+    beforeAll(() => this.setUp(), RELEASE_BUILD_TIMEOUT_MS);
     afterAll(() => this.stack?.stop(), 120_000);
+  }
+
+  protected async setUp(): Promise<void> {
+    this.checkout = await releaseCheckout(this.version);
+    // 0.1.0 works only with a database in UTC.
+    const variables = this.version === '0.1.0' ? { TZ: 'UTC' } : { DRVS_SSH_PORT: '0' };
+    this.stack = await startStackFrom(
+      this.checkout,
+      ['--no-demo', '--no-portal', '--nodes', String(this.nodes.length)],
+      { ...variables, ...this.environment },
+    );
+    await this.drvs('tenant create physics cpu=100');
+    // On a busy host, the restart of an agent must not be taken for the loss of its node.
+    await this.stack.rest('PUT', 'failures/settings', { mode: 'off' });
+    for (const node of this.nodes) await this.drvs(`node inventory ${node} set cpu.ratio=48 disk.ratio=8`);
   }
 
   drvs = (line: string) => this.stack.json(...words(line));
@@ -55,7 +58,7 @@ export class ReleaseStack {
 
   /** Runs `up` with this code. The configuration of the command line stays as the release wrote it. */
   async upWithCurrentCode(): Promise<void> {
-    const path = this.local('.config/drvs/config.json');
+    const path = this.local(CLI_CONFIGURATION);
     const released = await readFile(path);
     this.stack.switchTo(ROOT);
     await this.drvs(`up --detach --no-demo --no-portal --nodes ${this.nodes.length} --data data`);

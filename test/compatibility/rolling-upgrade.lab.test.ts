@@ -5,7 +5,8 @@ import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT, untilRunning } from '../support/stack.js';
 import { Member } from './member.js';
 import { VERSIONS } from './release.js';
-import { NODES, ReleaseStack } from './release-stack.js';
+import { NODES } from './release-stack.js';
+import { StoredSite } from './stored-site.js';
 
 jest.setTimeout(300_000);
 
@@ -21,7 +22,7 @@ describeAsRoot('A cluster', () => {
       'debian-sources',
       'jq',
     )(`that runs ${release}`, () => {
-      const site = new ReleaseStack(release);
+      const site = new StoredSite(release);
       const { drvs } = site;
       const counters = [];
       const people = release >= '0.4.0' ? ['ana', 'beto'].map((name) => new Member(site, name)) : [];
@@ -50,7 +51,6 @@ describeAsRoot('A cluster', () => {
         await site.untilBackedUp('lab', counters.at(-1).pid);
         if (people.length > 0) await drvs(`drvm create personal --dvos linux --accounts personal ${size}`);
         for (const person of people) {
-          await person.create();
           jobs.push(await person.submit('personal', 'id -un; until [ -e stop ]; do sleep 1; done; id -un'));
           await person.untilPrinted(jobs.at(-1));
         }

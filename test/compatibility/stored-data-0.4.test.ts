@@ -1,9 +1,6 @@
-import { beforeAll } from '@jest/globals';
-import { supervisorPidOf } from '../support/linux-stack.js';
+import { isLab } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { untilRunning } from '../support/stack.js';
-import { ReleaseStack } from './release-stack.js';
-import { accountTests } from './stored/accounts.js';
+import { personalAccountTests, siteAccountTests } from './stored/accounts.js';
 import { addressTests } from './stored/addresses.js';
 import { checkpointTests } from './stored/checkpoints.js';
 import { environmentTests, serveChannel } from './stored/environments.js';
@@ -11,6 +8,7 @@ import { feedbackTests } from './stored/feedback.js';
 import { importedGuestTests } from './stored/imported-guests.js';
 import { publishedPortTests } from './stored/published-ports.js';
 import { queuePolicyTests } from './stored/queue-policies.js';
+import { StoredSite } from './stored-site.js';
 
 describeAsRoot('A data folder', () => {
   describeWith(
@@ -21,32 +19,26 @@ describeAsRoot('A data folder', () => {
     'ssh',
     'qemu',
   )('that 0.4.0 wrote', () => {
-    // The hooks of these groups run first, with the release.
-    const site = new ReleaseStack('0.4.0', ['node1', 'node2'], serveChannel());
-    beforeAll(() => site.drvs('tenant allow physics linux'));
+    const site = new StoredSite('0.4.0', { nodes: ['node1', 'node2'], environment: serveChannel() });
+    site.store('kinds', () => site.drvs('tenant allow physics linux'));
     importedGuestTests(site);
     feedbackTests(site);
     environmentTests(site);
-    publishedPortTests(site, 'software');
-    const { ana } = accountTests(site);
+    const ana = personalAccountTests(site);
     queuePolicyTests(site, 'personal', ana);
-    checkpointTests(site);
-
-    beforeAll(async () => {
-      // `crashed` is left with only its periodic checkpoint. `down` suspends the DRVMs of node1.
-      await site.end('supervisor');
-      await site.end('node2');
-      process.kill(supervisorPidOf(site.stack, 'node2', (await site.show('crashed')).id), 'SIGKILL');
-      await site.drvs('down --data data');
-      await site.upWithCurrentCode();
-      await untilRunning(site.stack, 'software', 'personal', 'campus', 'crashed');
-    }, 240_000);
+    if (isLab) {
+      publishedPortTests(site, 'software');
+      siteAccountTests(site, ana);
+      checkpointTests(site);
+    }
+    site.upgrade('software', 'personal', ...(isLab ? ['campus'] : []));
   });
 
-  describeWith(
-    'release',
-    'cc',
-    'debian-sources',
-    'postgresql',
-  )('that 0.4.0 wrote on a campus network', () => addressTests('0.4.0'));
+  if (isLab)
+    describeWith(
+      'release',
+      'cc',
+      'debian-sources',
+      'postgresql',
+    )('that 0.4.0 wrote on a campus network', () => addressTests('0.4.0'));
 });

@@ -1,17 +1,17 @@
 // A course's assignment: its deadlines, the record of its hand-out, and the copies in the database.
 import { readFile, writeFile } from 'node:fs/promises';
-import { beforeAll, expect, jest, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { strFromU8, unzipSync } from 'fflate';
 import { putFile } from '../../support/drvm-files.js';
 import { eventually } from '../../support/stack.js';
-import type { ReleaseStack } from '../release-stack.js';
+import { RECORDING_LIFETIME_DAYS, type StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
 const ASSIGNMENTS = 'courses/networks/assignments';
 const inSeconds = (seconds: number) => new Date(Date.now() + seconds * 1_000).toISOString();
 
-export function assignmentTests(site: ReleaseStack) {
+export function assignmentTests(site: StoredSite) {
   const { drvs, rest } = site;
   const submissions = () => site.stack.list(`${ASSIGNMENTS}/first/submissions`);
   const setDeadline = (seconds: number, user?: string) =>
@@ -21,10 +21,12 @@ export function assignmentTests(site: ReleaseStack) {
       `${count} folders are copied`,
       async () => (await submissions()).filter(({ copy }) => copy).length === count,
     );
-  const records = async () => [await site.stack.list(ASSIGNMENTS), await submissions()];
-  let stored: object[];
+  const records = async () => ({
+    assignments: await site.stack.list(ASSIGNMENTS),
+    submissions: await submissions(),
+  });
 
-  beforeAll(async () => {
+  const stored = site.store('assignments', async () => {
     await writeFile(site.local('roster.csv'), 'username\nmaria\npablo\n');
     await writeFile(site.local('work.py'), 'todo\n');
     await drvs('template create class --tenant physics --dvos linux --cpu 0.5 --memory 300Mi --disk 1Gi');
@@ -35,12 +37,12 @@ export function assignmentTests(site: ReleaseStack) {
     await rest('POST', ASSIGNMENTS, { name: 'first', path: '/home/first', dueAt: inSeconds(3_600) });
     await drvs('drvm start networks-maria');
     await putFile(site.stack, 'networks-maria', '/home/first/work.py', 'solución\n');
-    await setDeadline(86_400, 'pablo');
+    await setDeadline(RECORDING_LIFETIME_DAYS * 86_400, 'pablo');
     await setDeadline(4);
     await untilCopied(1);
     await putFile(site.stack, 'networks-maria', '/home/first/work.py', 'too late\n');
     await drvs('drvm stop networks-maria');
-    stored = await records();
+    return records();
   });
 
   test('its assignment keeps its deadlines and its copy, and takes the copy that was still to come', async () => {

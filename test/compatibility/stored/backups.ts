@@ -1,9 +1,12 @@
 // Remote extents, and backups of DRVMs and of the control plane.
-import { hash, randomBytes } from 'node:crypto';
-import { beforeAll, expect, jest, test } from '@jest/globals';
+import { hash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, jest, test } from '@jest/globals';
 import { addBallast, BALLAST, BALLAST_SUM } from '../../support/ballast.js';
 import { describeFiles, putFile } from '../../support/drvm-files.js';
-import type { ReleaseStack } from '../release-stack.js';
+import { numberedLines, type StoredSite } from '../stored-site.js';
+import { installShell } from './programs.js';
 
 jest.setTimeout(240_000);
 
@@ -11,28 +14,27 @@ jest.setTimeout(240_000);
  * Needs the DRVM `imaged` of programs.ts.
  * @returns what defines the last test, which erases the data folder
  */
-export function backupTests(site: ReleaseStack) {
+export function backupTests(site: StoredSite) {
   const { drvs } = site;
-  const files = {};
-  const backups = {};
-  let drvms: string[];
   const drvmIds = async () => (await site.stack.list('drvms')).map(({ id }) => id).sort();
 
-  beforeAll(async () => {
+  const stored = site.store('backups', async () => {
     const { stack } = site;
+    const [files, backups] = [{}, {}];
     await drvs('drvm create large --tenant physics --cpu 2 --memory 600Mi --disk 2Gi --nodes node1,node2');
     const run = async (...line: string[]) =>
       expect(await stack.drvs('run', 'large', ...line)).toMatchObject({ code: 0 });
     await addBallast(run, stack.data, (await site.show('large')).id);
+    await rm(join(stack.data, 'filler.wasm'));
     for (const drvm of ['large', 'imaged']) {
-      await putFile(stack, drvm, '/home/kept/medición 1.bin', randomBytes(300_001));
-      await site.shell(drvm, 'cd /home/kept; : > empty');
+      await putFile(stack, drvm, '/home/kept/medición 1.bin', numberedLines(drvm, 300_001));
+      await putFile(stack, drvm, '/home/kept/empty', '');
       files[drvm] = await describeFiles(stack, drvm, '/home/kept');
       expect(files[drvm]).toHaveLength(2);
       backups[drvm] = (await drvs(`backup create ${drvm}`)).id;
     }
-    await drvs('backup create --control-plane');
-    drvms = await drvmIds();
+    const controlPlane = (await drvs('backup create --control-plane')).id;
+    return { files, backups, controlPlane, drvms: await drvmIds() };
   });
 
   const expectBallast = async (drvm: string) =>
@@ -43,10 +45,11 @@ export function backupTests(site: ReleaseStack) {
   test('its backups verify, and are restored: of `mol` in place, of `linux` on an image as a new DRVM', async () => {
     await drvs('backup verify');
     await site.shell('large', 'rm -r /home/kept');
-    await drvs(`backup restore ${backups.large} --yes`);
-    expect(await describeFiles(site.stack, 'large', '/home/kept')).toEqual(files.large);
-    await drvs(`backup restore ${backups.imaged} --as copy`);
-    expect(await describeFiles(site.stack, 'copy', '/home/kept')).toEqual(files.imaged);
+    await drvs(`backup restore ${stored.backups.large} --yes`);
+    expect(await describeFiles(site.stack, 'large', '/home/kept')).toEqual(stored.files.large);
+    await drvs(`backup restore ${stored.backups.imaged} --as copy`);
+    expect(await describeFiles(site.stack, 'copy', '/home/kept')).toEqual(stored.files.imaged);
+    await installShell(site, 'copy');
     expect(await site.shell('copy', 'cat /opt/origin')).toBe('imported\n');
   });
 
@@ -55,11 +58,11 @@ export function backupTests(site: ReleaseStack) {
       const { stack } = site;
       await drvs('down --purge --yes --data data');
       await drvs(
-        `up --detach --no-demo --no-portal --port ${new URL(stack.url).port} --data data --restore data-backups`,
+        `up --detach --no-demo --no-portal --port ${new URL(stack.url).port} --data data --restore data-backups --backup ${stored.controlPlane}`,
       );
-      expect(await drvmIds()).toEqual(drvms);
-      await drvs(`backup restore ${backups.large} --as rescued --cpu 1`);
-      expect(await describeFiles(stack, 'rescued', '/home/kept')).toEqual(files.large);
+      expect(await drvmIds()).toEqual(stored.drvms);
+      await drvs(`backup restore ${stored.backups.large} --as rescued --cpu 1`);
+      expect(await describeFiles(stack, 'rescued', '/home/kept')).toEqual(stored.files.large);
       await expectBallast('rescued');
     });
 }

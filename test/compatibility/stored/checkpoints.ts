@@ -3,8 +3,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile, succeed } from '../../support/drvm-files.js';
-import { eventually } from '../../support/stack.js';
-import type { ReleaseStack } from '../release-stack.js';
+import { supervisorPidOf } from '../../support/linux-stack.js';
+import { eventually, untilRunning } from '../../support/stack.js';
+import type { StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
@@ -23,35 +24,51 @@ print(*db.execute("SELECT group_concat(n) FROM t").fetchone(), *db.execute("PRAG
 /** Prints one random number twice, unless it is started again. */
 const WAITER = 'x=$(date +%N); echo $x; until [ -e /home/stop ]; do sleep 0.2; done; echo $x';
 
-/** The caller kills the DRVM `crashed`, on node2, before the upgrade. */
-export function checkpointTests(site: ReleaseStack) {
+/** Starts a task in the new DRVM `crashed`, and kills that and the last node once the task has a checkpoint. @returns its pid */
+export async function crashAfterCheckpoint(site: StoredSite): Promise<number> {
+  const node = site.nodes.at(-1);
+  await site.drvs(
+    `drvm create crashed --tenant physics --dvos linux --cpu 1 --memory 400Mi --disk 1Gi --nodes ${node}`,
+  );
+  const pid = await site.start('crashed', WAITER, { checkpointEverySeconds: 3 });
+  const { id } = await site.show('crashed');
+  const tasks = join(site.stack.data, 'pool/drvms', id, 'state/tasks.jsonl');
+  await eventually('a checkpoint is stored', async () =>
+    (await readFile(tasks, 'utf8'))
+      .trim()
+      .split('\n')
+      .some((line) => JSON.parse(line).checkpoints?.last),
+  );
+  // Without its agent, `down` cannot suspend the DRVM.
+  await site.end('supervisor');
+  await site.end(node);
+  process.kill(supervisorPidOf(site.stack, node, id), 'SIGKILL');
+  return pid;
+}
+
+export async function expectCheckpointResumed(site: StoredSite, pid: number): Promise<void> {
+  await untilRunning(site.stack, 'crashed');
+  expect(await site.finish('crashed', pid)).toMatch(/^(\d+\n)\1$/);
+}
+
+/** Only for the lab, and as the last group. */
+export function checkpointTests(site: StoredSite) {
   const { drvs } = site;
-  const create = (name: string, options: string) =>
-    drvs(`drvm create ${name} --tenant physics --dvos linux ${options}`);
   let counter: Awaited<ReturnType<typeof site.startCounter>>;
   let database: number;
   let checkpointed: number;
 
   beforeAll(async () => {
-    await create('asleep', '--cpu 2 --memory 800Mi --disk 2Gi --nodes node1,node2');
+    await drvs(
+      'drvm create asleep --tenant physics --dvos linux --cpu 2 --memory 800Mi --disk 2Gi --nodes node1,node2',
+    );
     database = await site.start('asleep', DATABASE, { node: 'node2' });
     counter = await site.startCounter('asleep', 'counted', { node: 'node1' });
     await succeed(site.stack, 'drvms/asleep/suspend');
-
-    await create('crashed', '--cpu 1 --memory 400Mi --disk 1Gi --nodes node2');
-    checkpointed = await site.start('crashed', WAITER, { checkpointEverySeconds: 3 });
-    const tasks = join(site.stack.data, 'pool/drvms', (await site.show('crashed')).id, 'state/tasks.jsonl');
-    await eventually('a checkpoint is stored', async () =>
-      (await readFile(tasks, 'utf8'))
-        .trim()
-        .split('\n')
-        .some((line) => JSON.parse(line).checkpoints?.last),
-    );
+    checkpointed = await crashAfterCheckpoint(site);
   });
 
-  test('its periodic checkpoint resumes', async () => {
-    expect(await site.finish('crashed', checkpointed)).toMatch(/^(\d+\n)\1$/);
-  });
+  test('its periodic checkpoint resumes', () => expectCheckpointResumed(site, checkpointed));
 
   test('its suspended task with an open SQLite database in /tmp resumes with a warning, stays in place, and commits its transaction', async () => {
     expect(await site.show('asleep')).toMatchObject({ suspended: true });

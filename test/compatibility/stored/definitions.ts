@@ -1,7 +1,7 @@
 // Apply files, courses, groups and shares.
 import { writeFile } from 'node:fs/promises';
-import { beforeAll, expect, jest, test } from '@jest/globals';
-import type { ReleaseStack } from '../release-stack.js';
+import { expect, jest, test } from '@jest/globals';
+import { RECORDING_LIFETIME_DAYS, type StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
@@ -22,34 +22,35 @@ departments:
         memory: 256Mi
         disk: 1Gi
         onDemand: true
-        lease: { forSeconds: 2592000 }
+        lease: { forSeconds: ${RECORDING_LIFETIME_DAYS * 86_400} }
     drvms:
       demo: { template: lab }
 `;
 
-export function definitionTests(site: ReleaseStack) {
+export function definitionTests(site: StoredSite) {
   const { drvs } = site;
-  let course: object;
-  let shares: object;
 
-  beforeAll(async () => {
+  const stored = site.store('definitions', async () => {
     await writeFile(site.local('written.yaml'), APPLY_FILE);
     await drvs('apply -f written.yaml');
-    await writeFile(site.local('roster.csv'), 'username,full name\nmaria,María Núñez\n');
-    await drvs('course create networks --tenant chemistry --template small --roster roster.csv --yes');
+    await writeFile(site.local('roster.csv'), 'username,full name\nlucia,Lucía Núñez\n');
+    await drvs('course create acids --tenant chemistry --template small --roster roster.csv --yes');
     await drvs('user create tutor --tenant chemistry --role member');
-    await drvs('drvm share networks-maria tutor --access use');
-    course = await drvs('course show networks');
-    shares = await drvs('drvm shares networks-maria');
-    await writeFile(site.local('exported.yaml'), (await site.stack.drvs('export')).stdout);
+    await drvs('drvm share acids-lucia tutor --access use');
+    return {
+      course: await drvs('course show acids'),
+      shares: await drvs('drvm shares acids-lucia'),
+      files: { written: APPLY_FILE, exported: (await site.stack.drvs('export')).stdout },
+    };
   });
 
-  test.each(['written.yaml', 'exported.yaml'])('its apply file %s needs no change', async (file) => {
-    expect(await drvs(`apply -f ${file} --dry-run`)).toMatchObject({ changes: [] });
+  test.each(['written', 'exported'])('its %s apply file needs no change', async (name) => {
+    await writeFile(site.local('apply.yaml'), stored.files[name]);
+    expect(await drvs('apply -f apply.yaml --dry-run')).toMatchObject({ changes: [] });
   });
 
   test('its course and its shares are as they were', async () => {
-    expect(await drvs('course show networks')).toMatchObject(course);
-    expect(await drvs('drvm shares networks-maria')).toMatchObject(shares);
+    expect(await drvs('course show acids')).toMatchObject(stored.course);
+    expect(await drvs('drvm shares acids-lucia')).toMatchObject(stored.shares);
   });
 }

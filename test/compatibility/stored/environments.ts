@@ -1,10 +1,11 @@
-// Two versions of a software environment, of which a task that the release's `down` suspends has the first.
+// Two versions of a software environment. In the lab, a task that the release's `down` suspends has the first.
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { program } from '../../../libs/dvos/src/host/programs.js';
 import { QEMU_PROGRAMS } from '../../../libs/dvos/src/vm/host/qemu.js';
 import { startCondaChannel } from '../../support/conda-channel.js';
 import { succeed } from '../../support/drvm-files.js';
-import type { ReleaseStack } from '../release-stack.js';
+import { isLab, labTest } from '../../support/lab.js';
+import type { StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
@@ -35,7 +36,7 @@ export function serveChannel(): Record<string, string> {
 }
 
 /** Creates the DRVM `software`. */
-export function environmentTests(site: ReleaseStack) {
+export function environmentTests(site: StoredSite) {
   const build = (version: number, options = {}) =>
     succeed(site.stack, 'environments', {
       name: 'stats',
@@ -44,23 +45,25 @@ export function environmentTests(site: ReleaseStack) {
       ...options,
     });
   const show = () => site.rest('GET', 'environments/stats');
-  let stored: object;
-  let pid: number;
 
-  beforeAll(async () => {
+  const stored = site.store('environments', async () => {
     await build(1);
     await site.drvs(
       'drvm create software --tenant physics --dvos linux --cpu 1 --memory 400Mi --disk 1Gi --nodes node1 --environment stats',
     );
-    pid = await site.start('software', 'tool; until [ -e /home/stop ]; do sleep 0.5; done; tool');
+    const pid =
+      isLab && (await site.start('software', 'tool; until [ -e /home/stop ]; do sleep 0.5; done; tool'));
     await build(2);
-    stored = await show();
+    return { pid, environment: await show() };
   });
 
-  test('its environment gives new tasks the latest version, while its task keeps the first', async () => {
-    expect(await show()).toMatchObject({ ...stored, version: 2, drvms: 1 });
+  test('its environment gives new tasks the latest version', async () => {
+    expect(await show()).toMatchObject({ ...stored.environment, version: 2, drvms: 1 });
     expect(await site.shell('software', 'tool')).toBe('tool 2 mode2\n');
-    expect(await site.finish('software', pid)).toBe('tool 1 mode1\n'.repeat(2));
+  });
+
+  labTest('its task keeps the first version of that environment', async () => {
+    expect(await site.finish('software', stored.pid)).toBe('tool 1 mode1\n'.repeat(2));
   });
 
   test('its environment gets a further version', async () => {

@@ -1,9 +1,8 @@
 // Files, links, snapshots and replicas.
-import { randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { beforeAll, expect, jest, test } from '@jest/globals';
-import type { ReleaseStack } from '../release-stack.js';
+import { expect, jest, test } from '@jest/globals';
+import { numberedLines, type StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
@@ -14,12 +13,12 @@ const DRVMS = {
   replicated: '--cpu 0.9 --memory 900Mi --disk 3Gi --nodes 3 --replicas 2',
 };
 
-export function fileTests(site: ReleaseStack) {
+export function fileTests(site: StoredSite) {
   const { drvs } = site;
-  const monday = randomBytes(300_000);
+  const monday = numberedLines('monday', 300_000);
   const today = Buffer.concat([monday, Buffer.from('more\n')]);
 
-  beforeAll(async () => {
+  site.store('files', async () => {
     await writeFile(site.local('monday'), monday);
     for (const [name, size] of Object.entries(DRVMS)) {
       await drvs(`drvm create ${name} --tenant physics ${size}`);

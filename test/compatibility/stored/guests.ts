@@ -4,8 +4,7 @@ import { beforeAll, expect, jest, test } from '@jest/globals';
 import { installTinyImage } from '../../e2e/vm/tiny-image.js';
 import { putFile } from '../../support/drvm-files.js';
 import { eventually } from '../../support/stack.js';
-import { breaksOf, shapeOf } from '../json-shape.js';
-import type { ReleaseStack } from '../release-stack.js';
+import type { StoredSite } from '../stored-site.js';
 
 /** The first test that needs the guests' image builds it. */
 const IMAGE_TIMEOUT_MS = 1_200_000;
@@ -13,14 +12,13 @@ const BOOT_TIMEOUT_MS = 600_000;
 jest.setTimeout(240_000);
 
 /**
- * The guest boots twice, each time while the other groups do their work.
+ * Only for the lab. The guest boots twice, each time while the other groups do their work.
  * @returns what defines the hook and the test that follow theirs
  */
-export function guestTests(site: ReleaseStack) {
+export function guestTests(site: StoredSite) {
   const { drvs } = site;
   const [monday, today] = [randomBytes(300_001), randomBytes(200_001)];
   let counter: Awaited<ReturnType<typeof site.startCounter>>;
-  let listed: object[];
   let storing: Promise<PromiseSettledResult<void>[]>;
 
   /** A request waits four minutes for an emulated boot, which takes longer on a busy machine. */
@@ -39,7 +37,6 @@ export function guestTests(site: ReleaseStack) {
     await drvs('drvm snapshot machine --name monday');
     await putFile(site.stack, 'machine', '/home/data', today);
     counter = await site.startCounter('machine', 'counted');
-    listed = await drvs('guest list machine');
     await drvs('drvm suspend machine');
   }
 
@@ -54,12 +51,6 @@ export function guestTests(site: ReleaseStack) {
     await site.finishCounters([counter]);
     await site.shell('machine', "sync; sudo sh -c 'echo 1 > /proc/sys/vm/drop_caches'");
     await site.expectFile('machine:/home/data', today);
-  });
-
-  test('`guest list --json` has every field that it had', async () => {
-    const current = await drvs('guest list machine');
-    expect(current).toHaveLength(1);
-    expect(breaksOf(shapeOf(listed), shapeOf(current))).toEqual([]);
   });
 
   test("its guest's snapshot is listed and restored", async () => {

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { freePort } from '../../support/ports.js';
 import { eventually } from '../../support/stack.js';
-import type { ReleaseStack } from '../release-stack.js';
+import type { StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
@@ -13,7 +13,7 @@ export const SERVER = `exec perl -MIO::Socket::INET -e '$| = 1; $s = IO::Socket:
   print "ready"; while (1) { $c = $s->accept or next; print $c "served"; close $c }'`;
 
 /** @param drvm a running `linux` DRVM on node1 that an earlier group creates */
-export function publishedPortTests(site: ReleaseStack, drvm: string) {
+export function publishedPortTests(site: StoredSite, drvm: string) {
   let port: number;
 
   beforeAll(async () => {

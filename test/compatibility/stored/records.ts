@@ -2,14 +2,15 @@
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { beforeAll, expect, jest, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import { ROOT } from '../../support/stack.js';
-import type { ReleaseStack } from '../release-stack.js';
+import { RECORDING_LIFETIME_DAYS, type StoredSite } from '../stored-site.js';
 
 jest.setTimeout(240_000);
 
 /** Of each list, the fields that users stored. */
-const STORED = {
+const FIELDS = {
   'node list': ['id', 'name', 'labels'],
   'tenant list': ['id', 'name', 'quota'],
   'user list': ['id', 'name'],
@@ -22,38 +23,49 @@ const STORED = {
 };
 
 /** @param drvm a running `mol` DRVM that an earlier group creates */
-export function recordTests(site: ReleaseStack, drvm: string) {
+export function recordTests(site: StoredSite, drvm: string) {
   const { drvs } = site;
-  const lists = {};
-  let user = null;
-  let token = null;
-
-  beforeAll(async () => {
-    user = await drvs('user create student --tenant physics --role tenant-admin');
-    token = await drvs('token create nightly --tenant physics --role member --expires 30d');
+  const stored = site.store('records', async () => {
+    const { password } = await drvs('user create student --tenant physics --role tenant-admin');
+    const { token } = await drvs(
+      `token create nightly --tenant physics --role member --expires ${RECORDING_LIFETIME_DAYS}d`,
+    );
     await drvs('node label node1 rack=a1');
     await drvs('template create course --tenant physics --cpu 0.1 --memory 256Mi');
     await drvs('schedule create yearly balance --cron @yearly --time-zone Europe/Madrid');
+    // In a later year, it would move slices during the tests.
+    await drvs('schedule stop yearly');
     await drvs('alert create hot --metric drvm.cpu --above 95');
-    for (const list of Object.keys(STORED)) lists[list] = await drvs(list);
+    const lists = {};
+    for (const list of Object.keys(FIELDS)) lists[list] = await rowsOf(list);
+    return { password, token, lists };
   });
 
-  test.each(Object.entries(STORED))('%s has what it had', async (list, fields) => {
-    const stored = (items) => items.map((item) => fields.map((field) => item[field]));
-    expect(lists[list].length).toBeGreaterThan(0);
-    expect(stored(lists[list]).flat()).not.toContain(undefined);
-    expect(stored(await drvs(list))).toEqual(expect.arrayContaining(stored(lists[list])));
+  async function rowsOf(list: string) {
+    const rows = (await drvs(list)).map((item) => FIELDS[list].map((field) => item[field]));
+    expect(rows.length).toBeGreaterThan(0);
+    expect(rows.flat()).not.toContain(undefined);
+    return rows;
+  }
+
+  test.each(Object.keys(FIELDS))('%s has what it had', async (list) => {
+    expect(await rowsOf(list)).toEqual(expect.arrayContaining(stored.lists[list]));
+  });
+
+  test('its default kind is still `mol`', async () => {
+    await drvs('drvm create unnamed-kind --tenant physics --cpu 0.1 --memory 256Mi --on-demand');
+    expect(await site.show('unnamed-kind')).toMatchObject({ dvos: 'mol' });
   });
 
   test('its passwords and tokens sign in, and its audit log verifies', async () => {
-    expect((await site.stack.rest('GET', `drvms/${drvm}`, undefined, token.token)).status).toBe(200);
+    expect((await site.stack.rest('GET', `drvms/${drvm}`, undefined, stored.token)).status).toBe(200);
     expect(
-      (await site.stack.rest('POST', 'auth/login', { name: 'student', password: user.password })).status,
+      (await site.stack.rest('POST', 'auth/login', { name: 'student', password: stored.password })).status,
     ).toBe(200);
     expect(await site.stack.drvs('audit', '--verify')).toMatchObject({ code: 0 });
   });
 
-  test("the release's command line works with this API", async () => {
+  labTest("the release's command line works with this API", async () => {
     const bytes = randomBytes(300_000);
     await writeFile(site.local('again'), bytes);
     site.stack.switchTo(site.checkout);
