@@ -8,6 +8,7 @@ import {
   parseInstant,
   parseMemoryMiB,
   parseNetworkMbps,
+  parseStart,
 } from '@drvs/input';
 import { usage } from './failure.js';
 import type { Shell } from './shell.js';
@@ -16,6 +17,9 @@ const MIB = 2 ** 20;
 
 /** An option's date or time, as the API takes it. */
 export const parseTime = (text: string): string => parseInstant(text).toISOString();
+
+/** A date is the beginning of the local day. */
+export const parseStartTime = (text: string): string => parseStart(text).toISOString();
 
 /** A date includes the whole local day. */
 export const parseEndTime = (text: string): string => parseEnd(text).toISOString();

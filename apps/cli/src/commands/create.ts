@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import { Option } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
-import { parseTime } from '../quantities.js';
+import { parseEndTime, parseStartTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { type Batch, batchFrom, createBatch, numbered } from './create-batch.js';
 import { type LeaseOptions, leaseBody, noteLease, wholeLease } from './lease.js';
@@ -56,8 +56,12 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--template <template>', 'take defaults from this template')
     .option('--candidate <id>', 'use this placement from `drvs drvm candidates`')
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
-    .option('--lease-start <time>', 'start time of the lease, such as 2026-12-01T08:00:00-03:00', parseTime)
-    .option('--lease-end <time>', 'end time of the lease', parseTime)
+    .option(
+      '--lease-start <time>',
+      'start time of the lease, such as 2026-12-01T08:00:00-03:00',
+      parseStartTime,
+    )
+    .option('--lease-end <time>', 'end time of the lease', parseEndTime)
     .option(
       '--keep <duration>',
       'how long to keep its files after the lease ends (default: 7d)',

@@ -27,9 +27,9 @@ async function run(...words: string[]) {
   return { code, stdout: String(stdout), stderr, sent };
 }
 
-test('a new end is sent alone, and printed with its zone', async () => {
-  const { sent, stdout } = await run('drvm', 'lease', 'aula', '--until', '15/07/2027');
-  expect(sent).toEqual([['PUT', { endsAt: '2027-07-15T03:00:00.000Z' }]]);
+test('a new end includes its local day, is sent alone, and printed with its zone', async () => {
+  const { sent, stdout } = await run('drvm', 'lease', 'aula', '--until', '2027-07-15');
+  expect(sent).toEqual([['PUT', { endsAt: '2027-07-16T02:59:59.999Z' }]]);
   expect(stdout).toMatch(/Until: +2027-07-15T03:00:00.000Z \(.*15 Jul 2027.*00:00 GMT-3\)/);
 }, 30_000);
 

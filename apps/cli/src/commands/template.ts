@@ -1,7 +1,7 @@
 import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { Failure } from '../failure.js';
-import { parseTime } from '../quantities.js';
+import { parseEndTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { type LeaseOptions, leaseBody, noteLease, wholeLease } from './lease.js';
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
@@ -34,7 +34,7 @@ const addTemplateOptions = (shell: Shell, command: Command): Command =>
       'the buttons on its card: jupyterlab,vscode (default) or none; implies --dvos linux',
     )
     .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
-    .option('--lease-end <time>', 'end time of all leases', parseTime)
+    .option('--lease-end <time>', 'end time of all leases', parseEndTime)
     .option('--keep <duration>', 'how long to keep files after the lease ends', parseDurationSeconds)
     .option('--idle <action>', 'action when idle: suspend:1h, stop:2h, shrink:30m or notify:1d');
 
