@@ -134,6 +134,12 @@ describe('a DRVM with only a name and sizes', () => {
     expect(await create('plan', { dryRun: true })).toMatchObject({ warnings });
     expect(await create('chosen', { dvos: 'mol' })).not.toHaveProperty('warnings');
     expect((await drvs('drvm create cli --cpu 0.1 --memory 256Mi')).stderr).toContain('no node offers linux');
+    await rest('POST', 'templates', { name: 'small', body: SIZE });
+    const course = await drvs(
+      'course create nets --template small --roster - --dry-run',
+      'username\ncarla\n',
+    );
+    expect(`${course.stdout}${course.stderr}`).toContain('no node offers linux');
     expect(await rest('GET', 'site')).toMatchObject({ defaultDvos: 'mol', lacksLinux: true });
   }, 120_000);
 

@@ -11,6 +11,7 @@ import { Injectable } from '@nestjs/common';
 import { environmentRepository } from '../drvms/environments/environment.repository.js';
 import { MAX_BATCH_SIZE } from '../drvms/lifecycle/drvm-batch.js';
 import { DrvmCreationService } from '../drvms/lifecycle/drvm-creation.service.js';
+import { defaultWarnings } from '../drvms/placement/drvm-defaults.js';
 import { tenantAsked } from '../drvms/placement/drvm-request.js';
 import { addManagers } from '../drvms/sharing/sharing.service.js';
 import { environmentOf } from '../drvms/state/drvm-environment.js';
@@ -83,20 +84,34 @@ export class EnrolmentService {
     const template = await this.templates.show(actor, input.template, input.tenant);
     const asked = tenantAsked(actor, { tenant: input.tenant ?? template.tenant ?? undefined });
     const { id: tenantId } = await this.database.as(actor, (tx) => findTenant(tx, asked));
-    return this.#import(actor, teacher, { tenantId, name: input.name }, input, origin, async (course) => {
-      if (course === null) {
-        if (teacher) await requireMayCreate(this.database.unrestricted, teacher, template);
-        const { defaultDvos } = await this.site.defaultDvos();
-        return { ...termsOf(tenantId, input, template, defaultDvos), ownerId: teacher?.userId ?? null };
-      }
-      if (teacher === null) return requireSameTerms(course, input, template);
-      if (course.ownerId === teacher.userId)
-        return requireSameTerms(await this.courses.find(actor, course.id, 'write'), input, template);
-      throw new DrvsError('AlreadyExists', msg`there is a course named ${input.name}`, {
-        field: 'name',
-        hint: 'Choose another name.',
-      });
-    });
+    const site = await this.site.defaultDvos();
+    const view = await this.#import(
+      actor,
+      teacher,
+      { tenantId, name: input.name },
+      input,
+      origin,
+      async (course) => {
+        if (course === null) {
+          if (teacher) await requireMayCreate(this.database.unrestricted, teacher, template);
+          return {
+            ...termsOf(tenantId, input, template, site.defaultDvos),
+            ownerId: teacher?.userId ?? null,
+          };
+        }
+        if (teacher === null) return requireSameTerms(course, input, template);
+        if (course.ownerId === teacher.userId)
+          return requireSameTerms(await this.courses.find(actor, course.id, 'write'), input, template);
+        throw new DrvsError('AlreadyExists', msg`there is a course named ${input.name}`, {
+          field: 'name',
+          hint: 'Choose another name.',
+        });
+      },
+    );
+    return {
+      ...view,
+      ...noticeFields([...(view.noticeTexts ?? []), ...defaultWarnings(template.body, site)]),
+    };
   }
 
   async sync(actor: Actor, reference: string, input: CourseSync, origin: string): Promise<CourseImportView> {
