@@ -81,7 +81,7 @@ const succeeds = async (request) => expect(await ended(request)).toMatchObject({
 const pull = (client, name, reference = `registry.test/${name}`) =>
   client.post('/images/pull', { name, reference });
 const create = (client, more) =>
-  client.post('/drvms', { name: 'lab', dvos: 'linux', cpu: 1, memoryMiB: 512, ...more });
+  client.post('/drvms', { name: 'lab', dvos: 'linux', accounts: 'shared', cpu: 1, memoryMiB: 512, ...more });
 const namesFor = async (client) => (await client.get('/images')).expect(200).items.map(({ name }) => name);
 const requestsOf = (method) => asked.filter((request) => request.method === method);
 

@@ -130,6 +130,7 @@ const asked = (more) => ({
   name: 'lab',
   tenant: 'physics',
   dvos: 'linux',
+  accounts: 'shared',
   cpu: 1,
   memoryMiB: 2048,
   diskGiB: 4,

@@ -139,7 +139,9 @@ try {
   }
   await stack.drvs('drvm', 'delete', 'bench', '--yes');
   await stack.drvs(
-    ...'drvm create small --tenant bench --dvos linux --cpu 1 --memory 512Mi --disk 1Gi'.split(' '),
+    ...'drvm create small --tenant bench --dvos linux --accounts shared --cpu 1 --memory 512Mi --disk 1Gi'.split(
+      ' ',
+    ),
   );
   const [dense, sparse] = [[], []];
   for (let round = 0; round < ROUNDS; round++) {
