@@ -276,7 +276,11 @@ describeAsRoot('The migration of linux tasks', () => {
 
     labTest('moves a console with bash, a stopped job and an open editor', async () => {
       const opened = (
-        await stack.rest('POST', 'drvms/lab/consoles', { node: 'node1', env: { TERM: 'xterm' } })
+        await stack.rest('POST', 'drvms/lab/consoles', {
+          node: 'node1',
+          env: { TERM: 'xterm' },
+          login: false,
+        })
       ).body;
       const terminal = stack.spawn(['console', 'lab', '--attach', String(opened.console)]);
       const closed = once(terminal, 'close');

@@ -41,6 +41,8 @@ export const Asker = z.object({
   id: z.string().max(100),
   name: z.string().max(255),
   access: z.enum(['view', 'use', 'manage']),
+  /** Set for a token whose owner may have more access than `access`. */
+  isLimited: z.boolean().optional(),
   /** In a DRVM with the site's accounts: the one that a supra-administrator has given them. */
   siteAccount: AccountName.optional(),
 });

@@ -42,7 +42,11 @@ export const QueuePolicy = z
       .describe(
         "Lends idle memory and CPUs to other DRVMs' preemptible jobs, which must leave within this time of a recall",
       ),
-    gpusOnlyInJobs: z.boolean().describe('Tasks that start outside the queue get no GPUs'),
+    gpusOnlyInJobs: z
+      .boolean()
+      .describe(
+        'Tasks that start outside the queue get no GPUs. With personal or site accounts they never get any',
+      ),
     licenses: z.array(License).max(100).describe('What jobs may ask for with `--licenses`'),
   })
   .partial()

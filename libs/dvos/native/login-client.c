@@ -1,4 +1,4 @@
-/* The command of a console that joins its person's login task: it connects its own terminal to a session there. */
+/* The command of a console that joins its person's login task: it connects its own terminal or pipes to a session there. */
 #include "login.h"
 #include "request.h"
 
@@ -9,7 +9,7 @@
 
 static int connection, signal_fd;
 static Buffer incoming, outgoing;
-static bool is_lost;
+static bool is_terminal, is_lost, is_input_ended;
 
 static void append_size(Buffer *buffer) {
   struct winsize size = {0};
@@ -24,7 +24,7 @@ static void send_start(char **variables) {
   while (variables[count]) count++;
   uint32_t numbers[] = {0, 2, count};
   const char *strings[] = {"", "", getenv("DRVS_HOME") ?: "/home", "shell", "-l"};
-  buffer_append_word(&body, IS_CONSOLE);
+  buffer_append_word(&body, is_terminal ? IS_CONSOLE : IS_PIPED_CONSOLE);
   append_size(&body);
   for (int index = 0; index < 3; index++) buffer_append_word(&body, numbers[index]);
   for (int index = 0; index < 5; index++) buffer_append_string(&body, strings[index]);
@@ -60,7 +60,10 @@ static void read_keys(void *unused) {
   char bytes[4096];
   ssize_t count = read(STDIN, bytes, sizeof bytes);
   if (count > 0) login_append(&outgoing, STDIN, bytes, count);
-  else if (!is_transient(count)) _exit(128 + SIGHUP);
+  if (count > 0 || is_transient(count)) return;
+  if (is_terminal) _exit(128 + SIGHUP);
+  buffer_append_word(&outgoing, LOGIN_END_OF_INPUT << 24);
+  is_input_ended = true;
 }
 
 static void send_size(void *unused) {
@@ -80,8 +83,9 @@ static void read_connection(void *unused) {
   for (LoginFrame frame; login_take(&incoming, &frame);) {
     int status = frame.type == LOGIN_EXIT ? (int)word_at(frame.body, 0) : -1;
     if (status >= 0) _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
-    fwrite(frame.body, 1, frame.length, stdout);
-    fflush(stdout);
+    FILE *stream = frame.type == STDERR ? stderr : stdout;
+    fwrite(frame.body, 1, frame.length, stream);
+    fflush(stream);
   }
 }
 
@@ -93,16 +97,18 @@ static void write_connection(void *unused) {
 /* The arguments name the variables that the shell gets. */
 int login_client_main(char **variables) {
   struct termios modes;
-  if (tcgetattr(STDIN, &modes) < 0) fail(EXIT_OWN_FAILURE, "it needs a terminal");
-  cfmakeraw(&modes);
-  tcsetattr(STDIN, TCSANOW, &modes);
+  is_terminal = tcgetattr(STDIN, &modes) == 0;
+  if (is_terminal) {
+    cfmakeraw(&modes);
+    tcsetattr(STDIN, TCSANOW, &modes);
+  }
   signal(SIGPIPE, SIG_IGN);
   signal_fd = open_signal_fd((int[]){SIGWINCH, 0});
   for (join(variables); !is_lost; loop_wait()) {
     loop_watch(signal_fd, POLLIN, send_size, NULL);
     loop_watch(connection, POLLIN, read_connection, NULL);
     if (outgoing.length > 0) loop_watch(connection, POLLOUT, write_connection, NULL);
-    else loop_watch(STDIN, POLLIN, read_keys, NULL);
+    else if (!is_input_ended) loop_watch(STDIN, POLLIN, read_keys, NULL);
   }
   fail(EXIT_OWN_FAILURE, "the login task has ended\r");
 }

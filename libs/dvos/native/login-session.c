@@ -1,6 +1,7 @@
 /*
  * One session of a login task, with sshd's rules: it ends when its command has exited and its pipes are closed, and on a
  * terminal when the command has exited. When the client goes away, a terminal is hung up and pipes are closed.
+ * A console on pipes ends and is hung up like one on a terminal.
  */
 #include "login.h"
 
@@ -13,7 +14,7 @@ enum { KEY_TIMEOUT_SECONDS = 120, MAX_QUEUED_BYTES = 4 * MAX_DATA_BYTES };
 
 static int connection, signal_fd, fds[STREAMS] = {-1, -1, -1}, status = -1;
 static Buffer incoming, outgoing, input;
-static bool is_admitted, is_terminal, is_input_ended, is_finished;
+static bool is_admitted, is_terminal, is_console, is_input_ended, is_finished;
 static pid_t pid;
 
 static void resize(uint32_t rows, uint32_t columns) {
@@ -59,6 +60,8 @@ static _Noreturn void run_shell(Command *command, const int child_fds[STREAMS]) 
   for (char **variable = command->environment; *variable; variable++) putenv(*variable);
   if (!getenv("SHELL") || access(getenv("SHELL"), X_OK) < 0) setenv("SHELL", "/bin/sh", 1);
   if (is_terminal && getenv("SSH_CONNECTION")) setenv("SSH_TTY", ptsname(fds[STDOUT]), 1);
+  const char *notice = getenv("DRVS_GPU_NOTICE");
+  if (notice && is_terminal && !command->arguments[2]) dprintf(child_fds[STDERR], "%s\n", notice);
   command->arguments[0] = getenv("SHELL");
   command->environment = environ;
   execute(command, child_fds, open("/dev/null", O_WRONLY | O_CLOEXEC));
@@ -69,6 +72,7 @@ static void start(const LoginFrame *frame) {
   int child_fds[STREAMS] = {-1, -1, -1};
   if (!command_parse(&command, frame->body, frame->length)) _exit(1);
   is_terminal = command.flags & IS_CONSOLE;
+  is_console = command.flags & (IS_CONSOLE | IS_PIPED_CONSOLE);
   pid = (is_terminal ? open_terminal(&command, child_fds) : open_pipes(child_fds)) ? fork() : -1;
   if (pid == 0) run_shell(&command, child_fds);
   if (pid < 0) {
@@ -94,9 +98,27 @@ static void take_frame(const LoginFrame *frame, const char *key) {
   if (frame->type == LOGIN_SIGNAL && frame->length == 4 && pid > 0 && status < 0) kill(-pid, word_at(frame->body, 0));
 }
 
+/* What a console on pipes has left in the background must not die of SIGPIPE, so its further output is read and dropped. */
+static _Noreturn void leave(void) {
+  if (!is_console || is_terminal) _exit(0);
+  if (pid > 0 && status < 0) kill(-pid, SIGHUP);
+  close(connection);
+  close_fd(&fds[STDIN]);
+  struct pollfd pipes[] = {{.fd = fds[STDOUT], .events = POLLIN}, {.fd = fds[STDERR], .events = POLLIN}};
+  while (pipes[0].fd >= 0 || pipes[1].fd >= 0) {
+    poll(pipes, 2, -1);
+    for (int index = 0; index < 2; index++) {
+      char bytes[4096];
+      ssize_t count = read(pipes[index].fd, bytes, sizeof bytes);
+      if (count <= 0 && !is_transient(count)) close_fd(&pipes[index].fd);
+    }
+  }
+  _exit(0);
+}
+
 static void read_connection(void *key) {
   ssize_t count = buffer_read(&incoming, connection);
-  if (count <= 0 && !is_transient(count)) _exit(0);
+  if (count <= 0 && !is_transient(count)) leave();
   for (LoginFrame frame; login_take(&incoming, &frame);) take_frame(&frame, key);
   if (!is_admitted && incoming.length > 4 + strlen(key)) _exit(1);
 }
@@ -104,7 +126,7 @@ static void read_connection(void *key) {
 static void write_connection(void *unused) {
   (void)unused;
   ssize_t count = buffer_write(&outgoing, connection);
-  if (count < 0 && !is_transient(count)) _exit(0);
+  if (count < 0 && !is_transient(count)) leave();
 }
 
 static void write_input(void *unused) {
@@ -133,7 +155,12 @@ static void reap(void *unused) {
 /* The client closes the connection, because a checkpoint omits the unsent data of a closed socket. */
 static void finish(void) {
   while (is_terminal && fds[STDOUT] >= 0 && outgoing.length < 4 * MAX_QUEUED_BYTES) read_output(&fds[STDOUT]);
-  for (int stream = 0; stream < STREAMS; stream++) close_fd(&fds[stream]);
+  for (int stream = STDOUT, left; !is_terminal && stream < STREAMS; stream++) {
+    if (ioctl(fds[stream], FIONREAD, &left) < 0) continue;
+    for (; left > 0 && fds[stream] >= 0; left -= MAX_DATA_BYTES) read_output(&fds[stream]);
+  }
+  close_fd(&fds[STDIN]);
+  if (is_terminal) close_fd(&fds[STDOUT]);
   buffer_free(&input);
   buffer_append_word(&outgoing, LOGIN_EXIT << 24 | 4);
   buffer_append_word(&outgoing, status);
@@ -145,13 +172,13 @@ void login_session(int fd, const char *key) {
   alarm(KEY_TIMEOUT_SECONDS);
   signal_fd = open_signal_fd((int[]){SIGCHLD, 0});
   for (;;) {
-    if (status >= 0 && !is_finished && (is_terminal || (fds[STDOUT] < 0 && fds[STDERR] < 0))) finish();
+    if (status >= 0 && !is_finished && (is_console || (fds[STDOUT] < 0 && fds[STDERR] < 0))) finish();
     if (is_input_ended && input.length == 0) close_fd(&fds[STDIN]);
     loop_watch(signal_fd, POLLIN, reap, NULL);
     loop_watch(connection, input.length < MAX_QUEUED_BYTES ? POLLIN : POLLRDHUP, read_connection, (void *)key);
     if (input.length > 0) loop_watch(fds[STDIN], POLLOUT, write_input, NULL);
     if (outgoing.length > 0) loop_watch(connection, POLLOUT, write_connection, NULL);
-    for (int stream = STDOUT; stream < STREAMS && outgoing.length < MAX_QUEUED_BYTES; stream++) {
+    for (int stream = STDOUT; stream < STREAMS && !is_finished && outgoing.length < MAX_QUEUED_BYTES; stream++) {
       loop_watch(fds[stream], POLLIN, read_output, &fds[stream]);
     }
     loop_wait();

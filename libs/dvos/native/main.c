@@ -82,6 +82,11 @@ int main(int count, char **arguments) {
     unsetenv("DRVS_OWN_SSH");
     return run_overridden(name, arguments);
   }
+  if (strstr(name, "-smi")) {
+    bool has_gpu = access("/dev/nvidiactl", F_OK) == 0 || access("/dev/kfd", F_OK) == 0;
+    if (!has_gpu && getenv("DRVS_GPU_NOTICE")) fail(1, "this task has no GPU. %s", getenv("DRVS_GPU_NOTICE"));
+    return run_overridden(name, arguments);
+  }
   run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);
@@ -91,6 +96,6 @@ int main(int count, char **arguments) {
   /* The gateway runs it as the shell of a session, with the port as the command. */
   if (strcmp(name, "drvs-login") == 0 && count == 3) return login_forward_main(arguments[2]);
   if (strcmp(name, "drvs-login") == 0) return login_server_main();
-  if (strcmp(name, "drvs-terminal") == 0) return login_client_main(arguments + 1);
+  if (strcmp(name, "drvs-terminal") == 0 || strcmp(name, "drvs-shell") == 0) return login_client_main(arguments + 1);
   return slurm_main(name, arguments + 1);
 }

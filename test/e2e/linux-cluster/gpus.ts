@@ -55,6 +55,26 @@ export function gpuTests() {
     SLOW_MS,
   );
 
+  testWith('cc')(
+    'with personal accounts, only a job that asks for a GPU sees one, and others are told how to ask',
+    async () => {
+      await create({
+        nodes: ['node1'],
+        accounts: 'personal',
+        devices: [{ type: 'gpu', count: 2, traits: ['cdi'] }],
+      });
+      const look = "sh -c 'echo /dev/nvidia*'";
+      const { stdout } = await sh(
+        `${look}; srun -Q --mem=50 ${look}; srun -Q --gpus=1 --mem=50 ${look}; nvidia-smi 2>&1 || true`,
+      );
+      expect(stdout).toMatch(
+        /^\/dev\/nvidia\*\n\/dev\/nvidia\*\n\/dev\/nvidia\d \/dev\/nvidiactl\n.*has no GPU.*srun --gpus/,
+      );
+      await operate(stack, 'DELETE', 'drvms/lab');
+    },
+    SLOW_MS,
+  );
+
   testWith('busybox')(
     'an image gets the driver’s files, also below one of its links',
     async () => {

@@ -25,6 +25,11 @@ import {
 
 jest.setTimeout(SLOW_MS);
 
+/** A login outlives its consoles, and later tests expect a DRVM without tasks. */
+async function endLogins() {
+  for (const { pid, command } of await tasks()) if (command.startsWith('login (')) await kill(pid);
+}
+
 export function runTests() {
   let folder: string;
   const sockets = [];
@@ -160,6 +165,21 @@ export function runTests() {
     });
   });
 
+  test('keeps what a console leaves in the background and in /tmp, in the login of its node', async () => {
+    const inConsole = async (script, ...options) =>
+      (await piped(script, 'console', 'lab', ...options)).stdout;
+    const waiter = 'until [ -e /tmp/go ]; do sleep 0.1; done; echo unread; echo done >/tmp/result';
+    for (const node of ['node1', 'node2']) {
+      const script = `nodes -c; find /tmp /dev/shm -type f; nohup sh -c '${waiter}' &`;
+      expect(await inConsole(script, '--node', node)).toBe(`${node}\n`);
+    }
+    const collect =
+      'touch /tmp/go; while pgrep -f "^sh -c until" >/dev/null; do sleep 0.1; done; cat /tmp/result';
+    for (const node of ['node1', 'node2']) expect(await inConsole(collect, '--node', node)).toBe('done\n');
+    expect(await inConsole('cat /tmp/result')).toBe('done\n');
+    await endLogins();
+  });
+
   test('keeps a console’s shell and screen for the next viewer', async () => {
     const { console: number } = (await stack.rest('POST', 'drvms/lab/consoles', {})).body;
     const first = await view(number);
@@ -171,6 +191,7 @@ export function runTests() {
     await until('the screen is shown again', async () => second.screen.includes('size 30 100'));
     second.type('exit $1\r');
     expect(await until('it ends', async () => second.ended)).toMatchObject({ exitCode: 30 });
+    await endLogins();
   });
 
   test('ends a task that runs out of memory, and gives it more after a live resize', async () => {

@@ -33,7 +33,11 @@ const SETTINGS = {
     'lend idle room to preemptible jobs, which must leave within this time, such as 2m',
     (text: string) => Math.ceil(parseDurationSeconds(text)),
   ],
-  gpusOnlyInJobs: ['--gpus-only-in-jobs <yes|no>', 'give no GPUs to tasks outside the queue', parseYesOrNo],
+  gpusOnlyInJobs: [
+    '--gpus-only-in-jobs <yes|no>',
+    'give no GPUs to tasks outside the queue, as is always so with personal or site accounts',
+    parseYesOrNo,
+  ],
   licenses: ['--licenses <list>', 'what jobs may ask for with -L, such as matlab:5,ansys:2', parseLicenses],
 } as const satisfies Record<keyof QueuePolicy, readonly [string, string, (text: string) => unknown]>;
 
@@ -87,7 +91,7 @@ function renderPolicy(policy: QueuePolicy): string {
     ['CPUs outside the queue', text(policy.outsideCpu)],
     ['Memory outside the queue', text(policy.outsideMemoryMiB, formatMiB)],
     ['Lends idle room', text(policy.recallSeconds, (seconds) => `recalled within ${seconds} s`)],
-    ['GPUs only in jobs', policy.gpusOnlyInJobs ? 'yes' : 'no'],
+    ['GPUs only in jobs', policy.gpusOnlyInJobs ? 'yes' : 'if the DRVM has personal or site accounts'],
     ['Licenses', text(policy.licenses, (all) => all.map(({ name, count }) => `${name}:${count}`).join(','))],
   ]);
 }

@@ -14,7 +14,7 @@ export const ConsolesQuery = graphql(`
 
 export const OpenConsoleMutation = graphql(`
   mutation OpenConsole($drvm: ID!) {
-    openConsole(drvm: $drvm, login: true) {
+    openConsole(drvm: $drvm) {
       console
     }
   }

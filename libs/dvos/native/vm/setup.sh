@@ -31,7 +31,7 @@ cp agent /.drvs/bin/drvs-guest
 chmod 755 /.drvs/bin/drvs-guest
 # With the label of tmpfs, SELinux would keep the agent in init_t, and out of /home.
 [ ! -e /sys/fs/selinux/enforce ] || chcon -R -t bin_t /.drvs/bin
-for name in login terminal; do ln -s drvs-guest /.drvs/bin/drvs-$name; done
+for name in login terminal shell; do ln -s drvs-guest /.drvs/bin/drvs-$name; done
 
 if ! grep -q '^[^:]*:[^:]*:1000:' /etc/passwd; then
   echo "user:x:1000:1000::/home:$(command -v bash || echo /bin/sh)" >>/etc/passwd

@@ -1,6 +1,6 @@
 /** The job queue for the API. */
 
-import type { OptionalMethods, Params } from '../driver/methods.js';
+import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { containersOf } from './apptainer/container-tasks.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
@@ -13,7 +13,7 @@ import { unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
 import { hasEnded, holdForOwner, type Job } from './jobs/job-record.js';
 import { jobReport } from './jobs/job-report.js';
-import { requireOwnJobs } from './jobs/job-rights.js';
+import { type JobActor, requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
 import { tasksOf } from './jobs/job-tasks.js';
@@ -26,6 +26,11 @@ import type { SlurmDeps } from './slurm/invocation.js';
 const MAX_UNFIT_JOBS = 100;
 
 type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps & { meter: UsageMeter; borrowing: Borrowing };
+
+const actorOf = (request: { user?: string }): JobActor => ({
+  user: request.user ?? '',
+  manages: askerOf(request)?.access === 'manage',
+});
 
 export function jobMethods(
   deps: JobMethodDeps,
@@ -55,17 +60,18 @@ export function jobMethods(
         .map((job) => jobRow(deps, { job })),
     'job.show': ({ job }) => jobRow(deps, one(job)),
     'job.report': ({ job }) => jobReport(deps, one(job).job),
-    'job.script'({ job, user }) {
-      requireOwnJobs(deps, user, 'job.script', [one(job)]);
-      return scriptOf(deps, one(job).job, user);
+    'job.script'({ job, ...request }) {
+      requireOwnJobs(deps, actorOf(request), 'job.script', [one(job)]);
+      return scriptOf(deps, one(job).job, request.user);
     },
-    'job.output'({ job, stream, user = '' }: Params<'job.output'> & { user?: string }) {
-      requireOwnJobs(deps, user, 'job.output', [one(job)]);
+    'job.output'({ job, stream, ...request }) {
+      requireOwnJobs(deps, actorOf(request), 'job.output', [one(job)]);
       return outputOf(deps, one(job).job, stream);
     },
-    async 'job.control'({ job, action, user }) {
-      requireOwnJobs(deps, user, `job.${action}`, [one(job)]);
-      await controlJobs(deps, table.select(job), action, user);
+    async 'job.control'({ job, action, ...request }) {
+      const actor = actorOf(request);
+      requireOwnJobs(deps, actor, `job.${action}`, [one(job)]);
+      await controlJobs(deps, table.select(job), action, actor);
       return jobRow(deps, one(job));
     },
     'job.usage'() {

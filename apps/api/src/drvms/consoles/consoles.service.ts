@@ -33,7 +33,7 @@ export class ConsolesService {
     const found = await this.primary.use(actor, drvm, 'use');
     const avoid = nodesToAvoid(found);
     if (request.node !== null) requireOpen(closedNodes(found), request.node, 'node');
-    const params = { ...request, user: await this.#personOf(actor), avoid };
+    const params = { ...request, login: request.login ?? true, user: await this.#personOf(actor), avoid };
     const { result } = await this.audit.around(
       actor,
       'console.open',

@@ -32,6 +32,7 @@ export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Pr
   return {
     id,
     access,
+    ...(access !== 'manage' && (actor.limited || id.startsWith(TOKEN_PREFIX)) && { isLimited: true }),
     name: isToken ? `token-${id.slice(-8)}` : personOf(actor),
     siteAccount: user?.siteAccount ?? undefined,
   };

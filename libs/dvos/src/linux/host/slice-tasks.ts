@@ -7,6 +7,7 @@ import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
 import { withReserve } from '../../driver/fair-share.js';
 import { affinityOf, pin, usableCpus } from '../../host/cgroups/affinity.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { areGpusOnlyInJobs } from '../../supervisor/gpu-keys.js';
 import {
   makeFolder,
   removeUntrusted,
@@ -173,7 +174,7 @@ export class SliceTasks {
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
     const image = identity.container && (await this.images.rootOf(identity.container));
-    const outsideGpus = slice.spec.linux!.queue?.gpusOnlyInJobs ? [] : 'all';
+    const outsideGpus = areGpusOnlyInJobs(slice.spec) ? [] : 'all';
     const gpus = isNew ? (identity.reservation?.gpus ?? outsideGpus) : [];
     const common = image === undefined ? await slice.ensure(folders, gpus, { site }) : undefined;
     this.#requireRoom(identity);

@@ -86,7 +86,7 @@ export async function generateRoot(
   if (image === null) return addHostFiles(root);
   // An image's /etc/profile usually resets PATH.
   makePublicFolder(join(root, 'etc/profile.d'));
-  etc('profile.d/drvs.sh', 'PATH=/.drvs/bin/slurm:/.drvs/bin:$PATH\n');
+  etc('profile.d/drvs.sh', `PATH=\${DRVS_GPU_NOTICE:+/.drvs/bin/gpu:}/.drvs/bin/slurm:/.drvs/bin:$PATH\n`);
   etc('profile.d/zz-drvs.sh', LOGIN_SETUP);
 }
 

@@ -8,6 +8,7 @@ import {
   denied,
   isBound,
   isOfOtherSiteAccount,
+  type JobActor,
   noteDecision,
   overrides,
   type RightsDeps,
@@ -36,7 +37,7 @@ export function controlJobs(
   deps: MailDeps & RightsDeps & { runs: Pick<Runs, 'stop'> },
   all: readonly Selection[],
   action: JobAction,
-  user: string,
+  actor: JobActor,
 ): Promise<void> {
   const { runs } = deps;
   const { table } = deps.jobs;
@@ -45,18 +46,18 @@ export function controlJobs(
   );
   if (action === 'cancel')
     return changeJobs(deps, selections, (job) => {
-      noteDecision(deps, user, job, 'cancel');
-      runs.stop(job, 'CANCELLED', `cancelled by ${user}`);
+      noteDecision(deps, actor, job, 'cancel');
+      runs.stop(job, 'CANCELLED', `cancelled by ${actor.user}`);
     });
   if (selections.length === 0)
     throw conflict(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
-  if (action === 'requeue') for (const { job } of selections) requireRequeueable(deps, user, job);
-  if (action === 'release') requireReleasable(deps, user, selections);
+  if (action === 'requeue') for (const { job } of selections) requireRequeueable(deps, actor, job);
+  if (action === 'release') requireReleasable(deps, actor, selections);
   requireRoomToChange(table, selections);
   return changeJobs(deps, selections, (job) => {
-    if (action === 'release') return release(deps, user, job);
-    if (action !== 'requeue') return hold(deps, user, job, action);
-    job.detail = `requeued by ${user}`;
+    if (action === 'release') return release(deps, actor, job);
+    if (action !== 'requeue') return hold(deps, actor, job, action);
+    job.detail = `requeued by ${actor.user}`;
     job.decided = job.decided?.filter((name) => name !== 'cancel');
     if (isRunning(job) || isSaved(job)) runs.stop(job, 'PENDING');
     else requeue(deps, job);
@@ -65,43 +66,43 @@ export function controlJobs(
 
 const conflict = (message: string): JobError => new JobError(message, { code: 'StateConflict' });
 
-function hold(deps: RightsDeps, user: string, job: Job, action: 'hold' | 'uhold'): void {
-  if (action === 'hold' && overrides(deps, user, job)) {
+function hold(deps: RightsDeps, actor: JobActor, job: Job, action: 'hold' | 'uhold'): void {
+  if (action === 'hold' && overrides(deps, actor, job)) {
     job.adminHold ??= { coversUserHold: job.isHeld === true };
     job.isHeld = true;
     return;
   }
-  if (!isBound(deps, user)) job.adminHold = undefined;
+  if (!isBound(deps, actor)) job.adminHold = undefined;
   holdForOwner(job);
 }
 
-function release(deps: RightsDeps, user: string, job: Job): void {
-  job.isHeld = isOfOtherSiteAccount(deps, user, job) && (job.adminHold?.coversUserHold ?? job.isHeld);
+function release(deps: RightsDeps, actor: JobActor, job: Job): void {
+  job.isHeld = isOfOtherSiteAccount(deps, actor, job) && (job.adminHold?.coversUserHold ?? job.isHeld);
   job.adminHold = undefined;
 }
 
-function requireReleasable(deps: RightsDeps, user: string, selections: readonly Selection[]): void {
+function requireReleasable(deps: RightsDeps, actor: JobActor, selections: readonly Selection[]): void {
   const byManager = selections.find(({ job }) => job.adminHold);
-  if (byManager && isBound(deps, user))
+  if (byManager && isBound(deps, actor))
     throw denied(
       `job ${deps.jobs.table.nameOf(byManager.job)} was held by a manager`,
       'Ask a manager of the DRVM to release it.',
     );
-  if (!byManager && selections.some(({ job }) => job.isHeld && isOfOtherSiteAccount(deps, user, job)))
+  if (!byManager && selections.some(({ job }) => job.isHeld && isOfOtherSiteAccount(deps, actor, job)))
     throw denied(
       "with the site's accounts, a manager can release only a manager's hold",
       "Ask the job's owner to release it.",
     );
 }
 
-function requireRequeueable(deps: RightsDeps, user: string, job: Job): void {
+function requireRequeueable(deps: RightsDeps, actor: JobActor, job: Job): void {
   const { id, owner, mayRequeue } = deps.jobs.table.submissionOf(job);
-  if (isOfOtherSiteAccount(deps, user, job))
+  if (isOfOtherSiteAccount(deps, actor, job))
     throw denied(
       "with the site's accounts, only its owner can run a job again",
       'A manager can hold or cancel it.',
     );
-  if (job.decided?.includes('cancel') && isBound(deps, user))
+  if (job.decided?.includes('cancel') && isBound(deps, actor))
     throw denied(
       `job ${id} was cancelled by a manager`,
       'Ask a manager of the DRVM before you run it again.',

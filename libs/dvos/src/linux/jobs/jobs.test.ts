@@ -284,14 +284,18 @@ async function reopen(settings = {}): Promise<void> {
   await openPrimary();
   const { people } = primary.system.parts;
   for (const name of ['ana', 'beto', 'carla']) await people.table?.ensure({ id: `id-${name}`, name });
-  people.rights.note('carla', 'manage');
 }
 
 async function slurm(user: string, line: string): Promise<string> {
   const [name, ...args] = line.split(' ');
   const { jobs, runs, scheduling, system } = primary;
   const deps = { ...system.parts, jobs, runs, scheduling };
-  const reply = await { sacct, sacctmgr, scancel, scontrol, squeue }[name](deps, { args, user, env: {} });
+  const reply = await { sacct, sacctmgr, scancel, scontrol, squeue }[name](deps, {
+    args,
+    user,
+    manages: user === 'carla',
+    env: {},
+  });
   return [...(reply.lines ?? [])].join('\n');
 }
 const rowOf = ({ id }) => primary.methods['job.show']({ job: String(id) });
@@ -634,7 +638,12 @@ describe('a job that is submitted again', () => {
 
   test("is its owner's alone, and only a manager may read its script too", async () => {
     for (const user of ['beto', 'carla']) await expect(again(user)).rejects.toThrow('only its owner');
-    const script = async (user) => methods()['job.script']({ job: '1', user });
+    const script = async (user) =>
+      methods()['job.script']({
+        job: '1',
+        user,
+        asker: { id: user, name: user, access: user === 'carla' ? 'manage' : 'use' },
+      });
     await expect(script('beto')).rejects.toThrow('belongs to ana');
     expect([(await script('carla')).maySubmitAgain, (await script('ana')).maySubmitAgain]).toEqual([
       false,

@@ -9,6 +9,7 @@ import {
   type TaskProfile,
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
+import { askIdleLoginToLeave } from '../../supervisor/interactive/logins.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
@@ -336,6 +337,7 @@ export class Migrations {
   #report(task: Task, failure: DrvsError, pinned?: string): DrvsError {
     if (pinned !== undefined && task.state === 'running') {
       task.record.pinned = pinned;
+      askIdleLoginToLeave(task);
       this.deps.table.saveLater(task);
     }
     this.deps.announce('process.migration-failed', task, failure.message);

@@ -2,6 +2,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { askIdleLoginToLeave } from '../../supervisor/interactive/logins.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { type Attempt, pinnedBy } from './attempt.js';
@@ -94,6 +95,7 @@ export async function revert(
       await attempt.connect();
     }
     tasks.finishMove(task);
+    if (pinnedBy(failure)) askIdleLoginToLeave(task);
   } catch (error) {
     if (!attempt.isObsolete) tasks.lose(task, `${lostBecause}: ${DrvsError.from(error).message}`);
   }

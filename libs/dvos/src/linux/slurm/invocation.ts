@@ -1,6 +1,7 @@
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Actions } from '../jobs/actions.js';
 import type { Callers } from '../jobs/callers.js';
+import type { JobActor } from '../jobs/job-rights.js';
 import type { Jobs } from '../jobs/jobs.js';
 import type { Runs } from '../jobs/runs.js';
 import type { Scheduling } from '../jobs/scheduling.js';
@@ -27,7 +28,7 @@ export interface Invocation {
 }
 
 /** Its methods may throw to ask the guest. The command then begins again, so it must change nothing before them, or be idempotent. */
-export interface GuestInvocation extends Invocation {
+export interface GuestInvocation extends Invocation, JobActor {
   readonly name: string;
   readonly pid: number;
   /** Standard output and standard error are one pipe. */

@@ -72,7 +72,8 @@ export class SlurmRequests {
 
   async #invoke({ pid, record }: Task, fields: string[], signal: AbortSignal): Promise<Actions> {
     const { user = TASK_USER, personId } = record;
-    const invocation = readInvocation(fields, { pid, user, personId, signal });
+    const manages = this.deps.people.rights.managesIn(record);
+    const invocation = readInvocation(fields, { pid, user, manages, personId, signal });
     const command = COMMANDS.get(invocation.name);
     if (command === undefined) throw new JobError('no such command', { exitCode: 2 });
     const reply = await command(this.deps, invocation);

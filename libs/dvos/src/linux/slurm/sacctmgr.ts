@@ -151,6 +151,6 @@ function valuesOf(deps: SlurmDeps): Map<string, (row: Row) => string | number> {
     ['Def Acct', ({ user }) => rowsOf(deps, 'users', [user])[0]!.project?.name ?? ACCOUNT],
     ['GrpTRESMins', budgetOf],
     ['User', ({ user }) => user],
-    ['Admin', ({ user }) => (people.rights.manages(user) ? 'Operator' : 'None')],
+    ['Admin', ({ user }) => (people.rights.isManager(user) ? 'Operator' : 'None')],
   ]);
 }

@@ -20,7 +20,8 @@ const READER = new OptionReader(
 
 const hasStarted = ({ job }: { job: Job }): boolean => isRunning(job) || isSaved(job);
 
-export const scancel: SlurmCommand = (primary, { args, user }) => {
+export const scancel: SlurmCommand = (primary, invocation) => {
+  const { args, user } = invocation;
   const { runs } = primary;
   const { options, operands } = READER.read(args);
   const { steps = [], whole = [] } = Object.groupBy(operands.flatMap(splitList), (name) =>
@@ -42,7 +43,7 @@ export const scancel: SlurmCommand = (primary, { args, user }) => {
     );
     requireOwnJobs(
       primary,
-      user,
+      invocation,
       'job.cancel',
       [...selected, ...ofSteps].filter(({ job }) => !hasEnded(job)),
     );
@@ -53,7 +54,7 @@ export const scancel: SlurmCommand = (primary, { args, user }) => {
         else if (number === 'batch') runs.signal(job, signal, 'script');
       }
     }
-    if (signal === SIGKILL) await controlJobs(primary, selected, 'cancel', user);
+    if (signal === SIGKILL) await controlJobs(primary, selected, 'cancel', invocation);
     else for (const { job } of selected.filter(hasStarted)) runs.signal(job, signal, target);
     await primary.jobs.table.flush();
     return SUCCESS;

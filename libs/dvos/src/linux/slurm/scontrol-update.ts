@@ -4,7 +4,7 @@ import { Dependencies } from '../jobs/dependencies.js';
 import { changeJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
 import { countOf, hasEnded, isDisplaced, isRunning, Job, Submission } from '../jobs/job-record.js';
-import { denied, isBound, isOfOtherSiteAccount, noteDecision } from '../jobs/job-rights.js';
+import { denied, isBound, isOfOtherSiteAccount, type JobActor, noteDecision } from '../jobs/job-rights.js';
 import { limitSecondsOf } from '../jobs/queue-limits.js';
 import { requireRoomToChange } from '../jobs/queue-room.js';
 import { parseInstant } from '../jobs/times.js';
@@ -30,7 +30,7 @@ const SIZE_SETTINGS = [
 /** @param settings by their names in lower case. @throws JobError */
 export function updateJobs(
   deps: SlurmDeps,
-  user: string,
+  actor: JobActor,
   all: readonly Listed[],
   settings: Options,
 ): Promise<void> {
@@ -39,26 +39,26 @@ export function updateJobs(
   // A job's name can be part of the path of its output, and its other settings decide what it finds and overwrites.
   if (
     [...settings.keys()].some((name) => name !== 'timelimit') &&
-    selected.some(({ job }) => isOfOtherSiteAccount(deps, user, job))
+    selected.some(({ job }) => isOfOtherSiteAccount(deps, actor, job))
   )
     throw denied(
       "with the site's accounts, only its owner can rename a job or change how it runs",
       'A manager can hold it, cancel it, or change its TimeLimit.',
     );
   const changes = names.map((name) =>
-    name === 'timelimit' ? limitChange(deps, user, selected, settings) : changeOf(deps, settings, name),
+    name === 'timelimit' ? limitChange(deps, actor, selected, settings) : changeOf(deps, settings, name),
   );
   if (selected.length === 0) throw new JobError('Job has already finished');
   const isResizing = names.length < settings.size;
   if (isResizing) changes.push(sizeChange(deps, selected, settings));
   const decisions = [...names, ...(isResizing ? ['size'] : [])].filter((name) => UNDOES.has(name));
-  if (isBound(deps, user)) for (const name of decisions) requireNotUndone(deps, selected, name, settings);
+  if (isBound(deps, actor)) for (const name of decisions) requireNotUndone(deps, selected, name, settings);
   const fields: Partial<Job> = Object.assign({}, ...changes.filter((change) => typeof change === 'object'));
   requireRoomToChange(deps.jobs.table, selected, fields);
   return changeJobs(deps, selected, (job) => {
     Object.assign(job, structuredClone(fields));
     for (const change of changes) if (typeof change === 'function') change(job);
-    for (const name of decisions) noteDecision(deps, user, job, name);
+    for (const name of decisions) noteDecision(deps, actor, job, name);
   });
 }
 
@@ -103,12 +103,17 @@ function requireNotUndone(
 }
 
 /** The jobs in line count on the limits of those that run. */
-function limitChange(deps: SlurmDeps, user: string, selected: readonly Listed[], settings: Options): Change {
+function limitChange(
+  deps: SlurmDeps,
+  actor: JobActor,
+  selected: readonly Listed[],
+  settings: Options,
+): Change {
   const text = settings.get('timelimit')!;
   if (/^[+-]/.test(text))
     throw new JobError(`update of timelimit=${text.slice(0, 60)} is not supported by DRVS`);
   const asked = parsed(settings, 'timelimit', parseLimit) || undefined;
-  if (!isBound(deps, user)) return { limitSeconds: asked };
+  if (!isBound(deps, actor)) return { limitSeconds: asked };
   const seconds = asked ?? Number.POSITIVE_INFINITY;
   if (
     selected.some(

@@ -47,19 +47,19 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
   );
   if (selected.length === 0)
     throw new JobError(`Invalid job id specified for job ${names.join(',')}`, { prefix: '' });
-  requireOwnJobs(deps, invocation.user, `job.${action ?? 'update'}`, selected);
+  requireOwnJobs(deps, invocation, `job.${action ?? 'update'}`, selected);
   await deps.whileUnderWay(async () => {
     if (!action)
       return updateJobs(
         deps,
-        invocation.user,
+        invocation,
         selected,
         new Map(variablePairs(settings).map(([name, value]) => [name.toLowerCase(), value])),
       );
-    const controlling = controlJobs(deps, selected, action, invocation.user);
+    const controlling = controlJobs(deps, selected, action, invocation);
     await Promise.all([
       controlling,
-      command === 'requeuehold' && controlJobs(deps, selected, 'hold', invocation.user),
+      command === 'requeuehold' && controlJobs(deps, selected, 'hold', invocation),
     ]);
   });
   return SUCCESS;

@@ -10,7 +10,16 @@ import { execute, program } from '../../host/programs.js';
 
 export const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
 const FLAGS = ['-std=gnu11', '-Os', '-Wall', '-Wextra', '-s', '-Wl,--gc-sections,--build-id'];
-const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks', 'drvs-job', 'drvs-login', 'drvs-terminal'];
+const GUEST_COMMANDS = [
+  'on',
+  'on-ssh',
+  'nodes',
+  'tasks',
+  'drvs-job',
+  'drvs-login',
+  'drvs-terminal',
+  'drvs-shell',
+];
 /** In a folder of their own, which comes early in the PATH: the image may have programs of these names. */
 const OVERRIDES = [
   'sbatch',
@@ -32,6 +41,8 @@ const OVERRIDES = [
   'singularity',
   'run-singularity',
 ];
+/** In the PATH only where GPUs are kept for jobs, since programs take these names as a sign of a GPU. */
+const GPU_TOOLS = ['nvidia-smi', 'rocm-smi', 'amd-smi'];
 const IDENTITY_SOURCES = join(SOURCES, 'identity');
 /** The library must need no other one, load under old loaders, and pass calls on with tail calls. */
 const IDENTITY_FLAGS = [
@@ -54,9 +65,11 @@ export function initProgramFolder(): Promise<string> {
     ]);
     await compile(join(folder, 'identity-musl.so'), [...identity, '-DFOR_MUSL']);
     for (const name of GUEST_COMMANDS) await symlink('drvs-init', join(folder, name));
-    await mkdir(join(folder, 'slurm'));
-    await chmod(join(folder, 'slurm'), 0o755);
-    for (const name of OVERRIDES) await symlink('../drvs-init', join(folder, 'slurm', name));
+    for (const [subfolder, names] of Object.entries({ slurm: OVERRIDES, gpu: GPU_TOOLS })) {
+      await mkdir(join(folder, subfolder));
+      await chmod(join(folder, subfolder), 0o755);
+      for (const name of names) await symlink('../drvs-init', join(folder, subfolder, name));
+    }
   });
 }
 
@@ -137,7 +150,7 @@ async function build(
   const own = await sourcesIn(sources);
   const names = own.map((path) => basename(path));
   const hash = createHash('sha256').update(
-    JSON.stringify([FLAGS, IDENTITY_FLAGS, GUEST_COMMANDS, OVERRIDES, names, process.arch]),
+    JSON.stringify([FLAGS, IDENTITY_FLAGS, GUEST_COMMANDS, OVERRIDES, GPU_TOOLS, names, process.arch]),
   );
   for (const path of [...own, ...(await sourcesIn(IDENTITY_SOURCES))]) hash.update(await readFile(path));
   const folder = join(programsFolder(), `${name}-${hash.digest('hex').slice(0, 16)}`);

@@ -13,6 +13,7 @@ import { fitsShare, withReserve } from '../../driver/fair-share.js';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
 import type { TaskPorts } from '../network/task-ports.js';
+import { taskRightsOf } from '../people/rights.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import {
@@ -48,8 +49,8 @@ export class Interactive {
   #sftpServerName: string | undefined;
 
   readonly methods: OptionalMethods['logins'] = {
-    'stream.open': ({ stream, target }, { signal }) =>
-      this.#open(stream, target, signal).then((pid) => ({ pid })),
+    'stream.open': ({ stream, target, ...request }, { signal }) =>
+      this.#open(stream, target, taskRightsOf(request) === 'limited', signal).then((pid) => ({ pid })),
     'stream.read': async ({ stream, offset }, context) => {
       const channel = this.#require(stream);
       channel.acknowledge(offset);
@@ -135,7 +136,12 @@ export class Interactive {
   }
 
   /** @returns the pid of the task that has accepted it, unless that has ended since */
-  async #open(name: string, target: StreamTarget, signal: AbortSignal): Promise<number | undefined> {
+  async #open(
+    name: string,
+    target: StreamTarget,
+    isLimited: boolean,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
     // A repeated call must not run a command twice.
     const earlier = this.deps.connections.find(name);
     if (earlier && (await this.#connects(earlier, signal))) return this.deps.connections.taskOf(earlier)?.pid;
@@ -150,7 +156,7 @@ export class Interactive {
         },
         homeOf(this.deps.people.accountOf(target.user)),
       ));
-    for (const { task, addresses, port } of await this.#routesTo(target, signal)) {
+    for (const { task, addresses, port } of await this.#routesTo(target, isLimited, signal)) {
       for (const address of addresses) {
         const greeting = command && sessionGreeting(task, command);
         this.#requireServing();
@@ -188,7 +194,7 @@ export class Interactive {
     return fitsShare(withReserve(WINDOWS.maxLarge), large, { uid }) ? WINDOWS.largeBytes : WINDOWS.smallBytes;
   }
 
-  async #routesTo(target: StreamTarget, signal: AbortSignal): Promise<Route[]> {
+  async #routesTo(target: StreamTarget, isLimited: boolean, signal: AbortSignal): Promise<Route[]> {
     const { table, places } = this.deps;
     if (target.kind === 'application') {
       const task = this.#applications.find(target.name, target.user);
@@ -209,7 +215,7 @@ export class Interactive {
         .map((task) => routeTo(task, target.port));
     }
     if (target.kind === 'port') {
-      const own = this.logins.find(target.user);
+      const own = this.logins.find({ user: target.user, isLimited });
       const rank = (task: Task): number => (task === own ? 0 : task.record.user === target.user ? 1 : 2);
       return table
         .alive()
@@ -219,7 +225,7 @@ export class Interactive {
         .sort((a, b) => rank(a) - rank(b))
         .map((task) => routeTo(task, target.port));
     }
-    const task = await this.logins.ensure(target.user, signal);
+    const task = await this.logins.ensure({ user: target.user, isLimited }, signal);
     return target.kind === 'host'
       ? [{ task, addresses: [target.address], port: target.port }]
       : [{ task, addresses: LOOPBACK, port: LOGIN_PORT }];

@@ -1,5 +1,6 @@
 /** Each person's login task (libs/dvos/native/login.h). */
 import { randomBytes } from 'node:crypto';
+import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, LoginFrame, loginFrame, msg, type StreamTarget } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
@@ -9,15 +10,23 @@ import type { Task } from '../primary/task.js';
 import { isListening } from './listening.js';
 
 export const LOGIN_PORT = 61_022;
-export const TERMINAL_PROGRAM = '/.drvs/bin/drvs-terminal';
 const LISTEN_TIMEOUT_MS = 150_000;
 const RETRY_MS = 10;
 /** A login task lingers for minutes after a connection, so one that has just accepted is not about to end. */
 const CHECKED_FOR_MS = 60_000;
 
 export type LoginDeps = Parts<
-  'table' | 'nodes' | 'launcher' | 'places' | 'signal' | 'whileUnderWay' | 'addressOf'
+  'table' | 'nodes' | 'launcher' | 'places' | 'signal' | 'whileUnderWay' | 'addressOf' | 'loginNode'
 >;
+
+/** Which login task a request joins. */
+export interface LoginChoice {
+  readonly user: string;
+  /** A person's limited tokens share a login task of their own, whose commands never have a manager's rights. */
+  readonly isLimited?: boolean;
+  /** A person can have one on each node. Without this it is their oldest, and in a `vm` DRVM that of the first guest. */
+  readonly node?: string;
+}
 
 export class Logins {
   readonly #checked = new WeakMap<Task, Deadline>();
@@ -25,7 +34,7 @@ export class Logins {
   constructor(private readonly deps: LoginDeps) {}
 
   /** One on a node that does not respond is passed over, so that its person can still log in. */
-  find(user: string): Task | undefined {
+  find({ user, isLimited = false, node = this.deps.loginNode }: LoginChoice): Task | undefined {
     const { table, places } = this.deps;
     return table
       .alive()
@@ -33,6 +42,8 @@ export class Logins {
         ({ record, index, isTerminating, isPostponed }) =>
           record.loginKey !== undefined &&
           record.user === user &&
+          (record.rights === 'limited') === isLimited &&
+          (node === undefined || record.node === node) &&
           !isTerminating &&
           !isPostponed &&
           (record.suspended || places.isUp(index)),
@@ -40,13 +51,13 @@ export class Logins {
   }
 
   /** Resolves when it accepts sessions. */
-  async ensure(user: string, signal: AbortSignal): Promise<Task> {
+  async ensure(choice: LoginChoice, signal: AbortSignal): Promise<Task> {
     const deadline = new Deadline(LISTEN_TIMEOUT_MS);
     for (let starts = 0; ; await delay(RETRY_MS)) {
       for (const each of [signal, this.deps.signal]) each.throwIfAborted();
-      const task = this.find(user) ?? (starts++ === 0 ? await this.#start(user) : undefined);
+      const task = this.find(choice) ?? (starts++ === 0 ? await this.#start(choice) : undefined);
       if (task === undefined || deadline.hasPassed)
-        throw new DrvsError('StateConflict', msg`the login task of ${user} does not accept sessions`, {
+        throw new DrvsError('StateConflict', msg`the login task of ${choice.user} does not accept sessions`, {
           hint: '`drvs events` shows why it ended.',
         });
       if (this.#checked.get(task)?.hasPassed === false) return task;
@@ -58,8 +69,12 @@ export class Logins {
 
   /** The response to a console's `drvs-terminal`. */
   async serveTerminal({ record }: Task, signal: AbortSignal): Promise<string> {
+    const { user = 'root', rights, console, node } = record;
+    // A job or an application would gain the rights of the login task.
+    if (console === undefined) return '125 drvs: only a console can join a login task\n';
     try {
-      const task = await this.ensure(record.user ?? 'root', signal);
+      const choice = { user, isLimited: rights === 'limited', node: console.isPlaced ? node : undefined };
+      const task = await this.ensure(choice, signal);
       await this.deps.nodes.route();
       return `0 ${this.deps.addressOf(task)} ${task.record.loginKey}`;
     } catch (error) {
@@ -70,19 +85,25 @@ export class Logins {
     }
   }
 
-  #start(user: string): Promise<Task> {
+  #start({ user, isLimited, node }: LoginChoice): Promise<Task> {
     const loginKey = randomBytes(16).toString('hex');
     return this.deps.whileUnderWay(() =>
       this.deps.launcher.start({
         argv: ['/.drvs/bin/drvs-login'],
         title: `login (${user})`,
         env: { DRVS_LOGIN_KEY: loginKey },
-        node: null,
+        node: node ?? null,
         user,
+        rights: isLimited ? 'limited' : 'manager',
         loginKey,
       }),
     );
   }
+}
+
+/** For a task that cannot move. If it is a login without processes, it saves its temporary files in the home and ends. */
+export function askIdleLoginToLeave({ record, session }: Task): void {
+  if (record.loginKey !== undefined) session.signal(constants.signals.SIGURG);
 }
 
 /** What a session runs. The login task replaces the first argument with $SHELL. */

@@ -42,6 +42,8 @@ type Deps = Parts<'people' | 'table' | 'nodes' | 'files'>;
 interface Person {
   name: string;
   uid?: number;
+  /** By the credential of this request. */
+  manages: boolean;
 }
 
 export function personalMethods(deps: Deps, methods: PrimaryMethods): PrimaryMethods {
@@ -50,7 +52,8 @@ export function personalMethods(deps: Deps, methods: PrimaryMethods): PrimaryMet
       const rule = policyOf(method).rights;
       const asker = askerOf(params);
       const { table, rights } = deps.people;
-      if (asker) rights.note(deps.people.nameOf(asker), asker.access);
+      if (asker) rights.note(deps.people.nameOf(asker), asker);
+      if (asker?.isLimited) refuseInputToManager(deps.table, method, params);
       if (table === undefined || rule === 'api') return handler(params, context);
       if (asker) return serveFor(deps, asker, { method, rule, handler, params, context });
       if (rule === 'task' || (method === 'port.connect' && params.isPublic)) return handler(params, context);
@@ -61,6 +64,22 @@ export function personalMethods(deps: Deps, methods: PrimaryMethods): PrimaryMet
     return [method, serve];
   });
   return Object.fromEntries(guarded);
+}
+
+/** A limited token could otherwise type commands into its owner's shell. */
+function refuseInputToManager(table: TaskTable, method: string, { pid, console }: AnyParams): void {
+  const isOfManager = ({ record }: Task): boolean => record.rights === 'manager';
+  if (
+    (method === 'process.input' && isOfManager(table.known(pid!))) ||
+    (method === 'console.input' && consolesOf(table, console).some(isOfManager))
+  )
+    throw new DrvsError(
+      'NotAllowed',
+      'a limited token cannot send input to a task that a manager has started',
+      {
+        hint: 'Start a task or open a console with this token.',
+      },
+    );
 }
 
 interface Call {
@@ -76,7 +95,10 @@ async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> 
   const { method, rule, handler, params, context } = call;
   const needsAccount = asker.access !== 'view' && (rule === 'account' || rule === 'file');
   const account = needsAccount ? await people.admit(asker, () => nodes.sendSettings()) : people.find(asker);
-  const person: Person = account ?? { name: people.nameOf(asker) };
+  const person: Person = {
+    ...(account ?? { name: people.nameOf(asker) }),
+    manages: asker.access === 'manage',
+  };
   if (rule === 'file') return serveFile(deps, person, call);
   const require = (task: Task): void =>
     people.rights.require(person, params.action ?? method, workOfTask(task.record));
@@ -112,7 +134,7 @@ async function serveFile(
 ): Promise<unknown> {
   const path = posix.resolve('/', params.path ?? params.from ?? '');
   const [, top, name] = path.split('/');
-  const owner = top === 'home' && people.rights.manages(person.name) ? people.table!.named(name) : undefined;
+  const owner = top === 'home' && person.manages ? people.table!.named(name) : undefined;
   people.rights.require(person, method, { owner, subject: homeOf(owner) });
   const isUpload = posix.dirname(path) === capabilitiesOf('linux').uploadFolder;
   const methods = files.methodsAs(owner?.uid ?? person.uid ?? NOBODY_UID) as unknown as Record<
@@ -131,7 +153,7 @@ async function serveFile(
     if (
       isRefusedRemoval &&
       path.startsWith(`${SHARED_FOLDER}/`) &&
-      people.rights.manages(person.name) &&
+      person.manages &&
       !people.hasSiteAccounts
     ) {
       people.rights.require(person, method, { owner: { name: 'user', uid: TASK_UID }, subject: path });

@@ -2,7 +2,9 @@
 
 import { Asker, DrvsError, hasTag, Localizable, msg, TaskAccount } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
+import { askerOf } from '../../driver/methods.js';
 import { TermOptions } from '../primary/term.js';
+import type { TaskRecord } from '../state/task-record.js';
 
 /** The API says with each call whether a person manages the DRVM. That holds this long for the commands in their tasks. */
 const MANAGES_FOR_MS = 60_000;
@@ -24,13 +26,19 @@ export class Rights {
 
   constructor(private readonly deps: Pick<TermOptions, 'emit' | 'peers' | 'spec'>) {}
 
-  note(name: string, access: Asker['access']): void {
+  note(name: string, { access, isLimited }: Asker): void {
     if (access === 'manage') this.#managers.set(name, new Deadline(MANAGES_FOR_MS));
-    else this.#managers.delete(name);
+    else if (!isLimited) this.#managers.delete(name);
   }
 
-  manages(name: string): boolean {
+  /** Whether the person was a manager at a recent request. It grants nothing, since they may have tokens with less access. */
+  isManager(name: string): boolean {
     return this.#managers.get(name)?.hasPassed === false;
+  }
+
+  /** Whether the commands of a task have a manager's rights. */
+  managesIn({ rights, user = '' }: TaskRecord): boolean {
+    return rights === 'manager' && this.isManager(user);
   }
 
   /**
@@ -38,13 +46,13 @@ export class Rights {
    * @param method whose rights apply. @throws DrvsError NotAllowed
    */
   require(
-    by: { name: string; uid?: number },
+    by: { name: string; uid?: number; manages: boolean },
     action: string,
     { owner, subject }: Work,
     method = action,
   ): void {
     if (owner === undefined || owner.uid === by.uid) return;
-    if (!this.manages(by.name))
+    if (!by.manages)
       throw new DrvsError('NotAllowed', msg`${subject} belongs to ${owner.name}`, {
         hint: 'Only its owner and the managers of the DRVM may do that.',
       });
@@ -66,3 +74,10 @@ export const workOfTask = ({ pid, account }: { pid: number; account?: TaskAccoun
   owner: account,
   subject: msg`task ${pid}`,
 });
+
+/** The rights of a task that a request starts. */
+export function taskRightsOf(request: unknown): TaskRecord['rights'] {
+  const asker = askerOf(request);
+  if (asker?.isLimited) return 'limited';
+  return asker?.access === 'manage' ? 'manager' : undefined;
+}

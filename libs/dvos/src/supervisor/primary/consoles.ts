@@ -1,13 +1,17 @@
 /** A console is a task on a terminal. */
 
+import { DrvsError, type OpenConsole } from '@drvs/contracts';
 import { type Console, ConsoleManager } from '../../processes/consoles.js';
-import { TERMINAL_PROGRAM } from '../interactive/logins.js';
+import { taskRightsOf } from '../people/rights.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Parts } from './parts.js';
 import { PRIMARY_LOADS } from './primary-memory.js';
 import type { Task } from './task.js';
 import { TaskScreen } from './task-screen.js';
 
+/** native/login-client.c. A node or a guest that still runs release 0.5.0 lacks the one for pipes. */
+const TERMINAL_PROGRAM = '/.drvs/bin/drvs-terminal';
+const PIPE_PROGRAM = '/.drvs/bin/drvs-shell';
 /** Ctrl-D, which clients also send to a console that reads from a pipe. */
 const END_OF_FILE = 0x04;
 /** A console that was closed is killed after this, if it ignores SIGHUP. */
@@ -25,22 +29,38 @@ export const taskConsoles = (
     replaysToFirstViewer: true,
     closed: deps.signal,
     all: () => deps.table.withScreens().map((task) => consoleOf(deps, task)),
-    async start({ command, env, node, avoid, rows, columns, echo, user, login }, number, restart) {
-      const { SHELL = 'bash' } = imageEnvironment(deps.slice.layout.environment);
-      const task = await deps.launcher.start({
-        argv: command.length === 0 ? [SHELL, '-l'] : command,
-        ...(login &&
-          restart && { argv: [TERMINAL_PROGRAM, 'TERM', ...Object.keys(env)], title: `terminal (${user})` }),
-        env: { TERM: echo ? 'xterm-256color' : 'dumb', ...env },
-        node,
-        avoid,
-        user,
-        console: { number, rows, columns, isTerminal: echo },
-        restart,
-      });
-      return consoleOf(deps, task);
-    },
+    start: async (request, number, restart) =>
+      consoleOf(deps, await startTask(deps, request, number, restart)),
   });
+
+/** Without a command, the task only connects the console to a shell in its person's login task. */
+async function startTask(
+  { launcher, slice }: Parts<'launcher' | 'slice'>,
+  request: OpenConsole,
+  number: number,
+  restart: boolean,
+): Promise<Task> {
+  const { command, env, node, avoid, rows, columns, echo, user, login } = request;
+  const { SHELL = 'bash' } = imageEnvironment(slice.layout.environment);
+  const own = {
+    argv: command.length === 0 ? [SHELL, '-l'] : command,
+    env: { TERM: echo ? 'xterm-256color' : 'dumb', ...env },
+    node,
+    avoid,
+    user,
+    rights: taskRightsOf(request),
+    console: { number, rows, columns, isTerminal: echo, isPlaced: node !== null },
+    restart,
+  };
+  if (command.length > 0 || !login) return launcher.start(own);
+  // The login task may be older than the current version of the software environment.
+  const variables = Object.keys({ ...launcher.softwareEnvironment(user), ...own.env });
+  const argv = [echo ? TERMINAL_PROGRAM : PIPE_PROGRAM, ...variables];
+  return launcher.start({ ...own, argv, title: `terminal (${user})` }).catch((error: unknown) => {
+    if (DrvsError.from(error).field !== 'program') throw error;
+    return launcher.start(own);
+  });
+}
 
 /** Every keystroke looks for its console among all, so they are created only once. */
 const consoles = new WeakMap<TaskScreen, Console>();

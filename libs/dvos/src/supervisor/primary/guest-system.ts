@@ -46,8 +46,9 @@ export const guestSystem = (
   wait: (pid, signal) => deps.tasks.wait(pid, signal),
   async kill(pid, signal) {
     const { account } = caller.record;
-    if (account)
-      deps.people.rights.require(account, 'process.kill', workOfTask(deps.table.known(pid).record));
+    const { rights } = deps.people;
+    const by = account && { ...account, manages: rights.managesIn(caller.record) };
+    if (by) rights.require(by, 'process.kill', workOfTask(deps.table.known(pid).record));
     return deps.tasks.kill(pid, signal);
   },
 });

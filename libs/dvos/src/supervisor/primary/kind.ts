@@ -16,6 +16,8 @@ export interface TaskKind {
   readonly people: People;
   /** For Open MPI and GNU parallel. */
   readonly launcherEnvironment?: Record<string, string>;
+  /** Where the login task is, unless a console names another place. Absent if it may be anywhere. */
+  readonly loginNode?: string;
   addressOf(task: Task): string;
   /** Where a lost task may start again. */
   placesToRestart(task: Task): NodeLoad[];

@@ -7,6 +7,7 @@ import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js'
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
 import { forAccount } from '../people/account-environment.js';
+import { withGpuNotice } from './gpu-notice.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Basics, TaskKind } from './kind.js';
 import type { Nodes } from './nodes.js';
@@ -54,14 +55,18 @@ export class Launcher {
       ...DEFAULT_ENVIRONMENT,
       ...imageEnvironment(slice.layout.environment),
     };
-    return { ...forAccount(env, people.accountOf(user)), ...this.softwareEnvironment(user) };
+    return {
+      ...withGpuNotice(this.deps, forAccount(env, people.accountOf(user))),
+      ...this.softwareEnvironment(user),
+    };
   }
 
   /** The variables of the current version of the DRVM's software environment. */
   softwareEnvironment(user: string | undefined): Record<string, string> {
     const { slice, spec, people } = this.deps;
     const { PATH = DEFAULT_ENVIRONMENT.PATH } = imageEnvironment(slice.layout.environment);
-    return forAccount(softwareEnvironment(spec().linux?.environment, PATH), people.accountOf(user));
+    const env = softwareEnvironment(spec().linux?.environment, PATH);
+    return withGpuNotice(this.deps, forAccount(env, people.accountOf(user)));
   }
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */
@@ -159,6 +164,8 @@ export class Launcher {
       user: request.user,
       personId: this.deps.people.idOf(request.user, request.personId ?? table.find(ppid)?.record.personId),
       account,
+      // Every credential of a person can enter their jobs, with `srun --jobid`.
+      rights: isQueued(request) ? undefined : (request.rights ?? table.find(ppid)?.record.rights),
       loginKey: request.loginKey,
       application: request.application,
       environment: request.application ? (this.deps.spec().linux?.environment?.version ?? null) : undefined,

@@ -1,5 +1,6 @@
 import { MAX_HEADER_BYTES, type ProcessRow } from '@drvs/contracts';
 import type { OptionalMethods, ProcessMethods } from '../../driver/methods.js';
+import { taskRightsOf } from '../people/rights.js';
 import type { Parts } from './parts.js';
 import { measure, type UsageDeps } from './usage.js';
 
@@ -27,6 +28,7 @@ export const processMethods = (
     await deps.uploads.requireRoom(deps.people.accountOf(request.user)?.uid);
     const { pid, record } = await deps.launcher.start({
       ...request,
+      rights: taskRightsOf(request),
       argv: [program, ...args],
       stdinPath: stdinPath ?? undefined,
     });

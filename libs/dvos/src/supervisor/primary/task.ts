@@ -52,6 +52,7 @@ export interface TaskRequest
       | 'console'
       | 'user'
       | 'personId'
+      | 'rights'
       | 'loginKey'
       | 'application'
       | 'siteApplication'

@@ -35,7 +35,16 @@ export const TaskRecord = z.object({
   restart: StoredCommand.optional(),
   /** Why it was lost, while it waits to start again. */
   lost: z.string().optional(),
-  console: z.object({ number: z.int(), rows: z.int(), columns: z.int(), isTerminal: z.boolean() }).optional(),
+  console: z
+    .object({
+      number: z.int(),
+      rows: z.int(),
+      columns: z.int(),
+      isTerminal: z.boolean(),
+      /** Its node was chosen by the user, so it joins a login task on that node. */
+      isPlaced: z.boolean().optional(),
+    })
+    .optional(),
   checkpoints: z
     .object({
       everySeconds: z.int(),
@@ -74,6 +83,8 @@ export const TaskRecord = z.object({
   personId: z.string().optional(),
   /** That person's, in a DRVM with personal accounts. */
   account: TaskAccount.optional(),
+  /** `manager`: its commands have a manager's rights while its person has them. `limited`: a limited token has started it. */
+  rights: z.enum(['manager', 'limited']).optional(),
   /** Of a person's login task: what a session must begin with. */
   loginKey: z.string().optional(),
   /** The application that it serves. */

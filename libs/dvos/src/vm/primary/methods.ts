@@ -74,7 +74,8 @@ export function vmMethods(
 ): PrimaryMethods {
   const { deps } = guests;
   /** A service of the system belongs to no task, so the login task connects to it. */
-  const ensureLogin = (signal: AbortSignal): Promise<Task> => interactive.logins.ensure(USER, signal);
+  const ensureLogin = (signal: AbortSignal): Promise<Task> =>
+    interactive.logins.ensure({ user: USER }, signal);
   return {
     ...base,
     ...NO_JOBS,
@@ -178,10 +179,7 @@ function consoleMethods(guests: Guests, { methods: tasks }: ConsoleManager): Opt
       const guest = guestOf(params);
       if (!guest.isUsable && isShell(params)) return serial['console.open'](params, context);
       if (!guest.isUsable) throw guest.notUsable();
-      return tasks['console.open'](
-        { ...params, node: guest.name, user: USER, login: params.login && guest === guests.all[0] },
-        context,
-      );
+      return tasks['console.open']({ ...params, node: guest.name, user: USER }, context);
     },
     'console.list': (params, context) =>
       [tasks, serial].flatMap((owner) => owner['console.list'](params, context) as ConsoleRow[]),

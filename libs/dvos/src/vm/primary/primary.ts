@@ -66,6 +66,7 @@ export class VmPrimary implements Primary {
         places: guestPlaces(slicePlaces(options.peers), () => this.guests),
         uploads: guestUploads(files),
         people: new People(options),
+        loginNode: guestName(1),
         addressOf: ({ index }) => taskAddress(this.guests.at(index)!.record.number),
         placesToRestart: (task) =>
           parts.nodes
