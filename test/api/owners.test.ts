@@ -200,7 +200,7 @@ describe('the permission matrix', () => {
         applications.list applications applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
-        killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
+        runs.deleteOutput deleteRunOutput killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
       manage: `drvms.start drvms.stop drvms.suspend drvms.resume sharing.share sharing.unshare
         startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests
         people.limitDisk people.replaceDiskPolicy setAccountDiskLimit setDiskPolicy

@@ -1,4 +1,4 @@
-import { DrvsError, type ExitStatus, type RunView } from '@drvs/contracts';
+import { DrvsError, type ExitStatus, type RunView, withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { runRepository } from '../../apps/api/src/drvms/runs/run.repository.js';
 import { RunRecorder } from '../../apps/api/src/drvms/runs/run-recorder.js';
@@ -12,7 +12,7 @@ const MIB = 1_048_576;
 let site: StartedCluster;
 let agent: AgentPeer;
 let lastPid = 0;
-const programs = new Map<number, { output: Buffer; exit: ExitStatus | null }>();
+const programs = new Map<number, { output: Buffer; exit: ExitStatus | null; isStored?: boolean }>();
 const pidsByKey = new Map<unknown, number>();
 
 const containerCall: ContainerCall = async (_drvm, method, params, context) => {
@@ -25,10 +25,20 @@ const containerCall: ContainerCall = async (_drvm, method, params, context) => {
   }
   const { pid, offset } = params as { pid: number; offset: number };
   if (!programs.has(pid)) throw new DrvsError('NotFound', `the DRVM has no process ${pid}`);
-  const { output, exit } = programs.get(pid)!;
+  const { output, exit, isStored } = programs.get(pid)!;
+  if (method === 'process.readOutput') return withBody({ offset }, output.subarray(offset, offset + MIB));
+  if (method === 'process.deleteOutput') {
+    programs.delete(pid);
+    return {};
+  }
   for (let at = offset; at < output.length; at += 200_000)
     await context.chunk({ stream: 'stdout', offset: at }, output.subarray(at, at + 200_000));
-  return { nextOffset: Math.max(offset, output.length), lost: 0, exit };
+  return {
+    nextOffset: Math.max(offset, output.length),
+    lost: 0,
+    exit,
+    storedBytes: isStored ? output.length : undefined,
+  };
 };
 
 const exitWith = (exitCode: number): ExitStatus => ({ exitCode, signal: null, reason: null });
@@ -140,6 +150,25 @@ test('records exits that no event reports, and a repeated request once', async (
   await checked(long, ({ state }) => state === 'exited');
   expect(await runsOf('quiet')).toMatchObject([{ pid: long }, { pid: short, exitCode: 0 }]);
   expect(await outputOf('quiet', 2)).toBe('first second');
+});
+
+test('gives all the output that the pool has, and keeps its run until that is deleted', async () => {
+  const id = await create('whole');
+  const output = 'a line of output\n'.repeat(200_000);
+  const pid = await start('whole', output);
+  Object.assign(programs.get(pid)!, { isStored: true, exit: exitWith(0) });
+  await checked(pid, ({ state }) => state === 'exited');
+  await site.database.pool.query(`UPDATE run SET ended_at = '2001-01-01' WHERE drvm_id = '${id}';
+    INSERT INTO run (drvm_id, number, pid, command, started_by, started_at, state)
+    SELECT '${id}', n, 0, 'x', 'x', now(), 'exited' FROM generate_series(2, 502) n`);
+  await site.database.system((tx) => runRepository.prune(tx, id));
+  await site.api.app.get(RetentionService).sweep(Date.now());
+  expect(await rest('GET', 'drvms/whole/runs/1')).toMatchObject({ keptBytes: output.length, lostBytes: 0 });
+  expect((await outputOf('whole', 1)) === output).toBe(true);
+  await rest('DELETE', 'drvms/whole/runs/1/output');
+  expect([programs.has(pid), await outputOf('whole', 1)]).toEqual([false, '']);
+  expect(await rest('GET', 'drvms/whole/runs/1')).toMatchObject({ keptBytes: 0, lostBytes: output.length });
+  await operate('drvms/whole/stop');
 });
 
 test('a stop cuts off what still runs, and the next start adds its last output', async () => {

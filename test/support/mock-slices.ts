@@ -75,6 +75,7 @@ export class MockSlices {
       files: {
         disk: this.disk,
         requireRoom: async () => {},
+        reserveUpload: async () => {},
         append: async () => {},
         usage: { attach() {}, diskOf() {}, isOverLimit: () => false },
       },
@@ -113,6 +114,12 @@ export class MockSlices {
     const stream = randomUUID();
     await this.call(person, 'stream.open', { stream, target: { kind: 'session', env: {} } });
     return stream;
+  }
+
+  /** The task's program writes to its standard output. */
+  print(task, bytes) {
+    for (let at = 0; at < bytes.length; at += 16_384)
+      this.#fromInit(task.index, task.pid, encodeFrame(Frame.data, 1, bytes.subarray(at, at + 16_384)));
   }
 
   exit(task) {

@@ -4,6 +4,8 @@ import type { ContainerContracts } from './method-contract.js';
 
 /** An attached process blocks in `write` while this much of its output is unacknowledged. */
 export const OUTPUT_WINDOW_BYTES = 2 * 1_048_576;
+/** The run history holds this much of the end of a run's output. A run with more in its DRVM's pool never expires. */
+export const RUN_TAIL_BYTES = 1_048_576;
 /** Standard input in one request. */
 export const MAX_INPUT_BYTES = 256 * 1024;
 
@@ -60,6 +62,19 @@ export const AttachmentMethods = {
   /** Stops waiting for the client, unless it is connected. */
   'process.detach': {
     policy: { rights: 'task', retry: 'safe', route: 'primary' },
+    params: Process,
+    result: z.object({}),
+  },
+  /** The body is the next piece of the stored output from `offset` on, or the first that is kept after it. It is empty at the end. */
+  'process.readOutput': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary', feature: 'logins' },
+    tags: ['routine'],
+    params: Position,
+    result: z.object({ offset: z.number() }),
+  },
+  /** Deletes what the process has printed so far. */
+  'process.deleteOutput': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary', feature: 'logins' },
     params: Process,
     result: z.object({}),
   },

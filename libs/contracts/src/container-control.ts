@@ -346,7 +346,9 @@ export const OpenConsole = z.object({
   login: z
     .boolean()
     .optional()
-    .describe("In a linux DRVM: the shell joins the person's login task, so tmux and nohup outlive it"),
+    .describe(
+      "In a linux or vm DRVM, a shell joins the person's login task, so tmux and nohup outlive it. False gives it a task of its own",
+    ),
 });
 export type OpenConsole = z.infer<typeof OpenConsole>;
 
@@ -574,8 +576,16 @@ export const ContainerMethods = {
       follow: z.boolean().default(false),
       /** The reader is the client that started the process with `attach`. */
       attached: z.boolean().optional(),
+      /** Output that is further than this from the end is skipped. */
+      tailBytes: z.number().optional(),
     }),
-    result: z.object({ nextOffset: z.number(), lost: z.number(), exit: ExitStatus.nullable() }),
+    result: z.object({
+      nextOffset: z.number(),
+      lost: z.number(),
+      exit: ExitStatus.nullable(),
+      /** Of a run whose output is kept whole: how much of it before `nextOffset` is in the pool. */
+      storedBytes: z.number().optional(),
+    }),
   },
   ...AttachmentMethods,
   /** A terminal, and a process whose standard streams it is. */

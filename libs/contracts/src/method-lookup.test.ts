@@ -16,7 +16,7 @@ const names = (text) => text.split(/\s+/).sort();
 test('each method has the expected rights', () => {
   expect(Object.groupBy(Object.keys(ContainerMethods).sort(), (method) => policyOf(method).rights)).toEqual({
     task: names(`process.acknowledge process.authorize process.awaitInputRoom process.detach process.input
-      process.kill process.output`),
+      process.deleteOutput process.kill process.output process.readOutput`),
     console: names('console.attach console.close console.input console.resize'),
     person: names(
       'application.list application.memoryKills application.stop console.list job.control job.output job.script',

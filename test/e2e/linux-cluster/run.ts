@@ -158,6 +158,24 @@ export function runTests() {
     await Promise.all(rest.map((task) => kill(task.pid)));
   });
 
+  test('keeps all the output of a detached run, also while the DRVM is stopped, until it is deleted', async () => {
+    const { pid } = await start('seq 2000000');
+    await exitOf(pid);
+    const expected = sha256(`${Array.from({ length: 2_000_000 }, (_, nth) => nth + 1).join('\n')}\n`);
+    const printed = async (line) => {
+      const { code, stdout, stderr } = await piped('', ...words(line));
+      return [code, stderr, sha256(stdout)];
+    };
+    expect(await printed('output lab')).toEqual([0, '', expected]);
+    await stack.json(...words('drvm stop lab'));
+    expect(await printed('output lab')).toEqual([0, '', expected]);
+    await stack.json(...words('drvm start lab'));
+    expect(await printed(`logs lab ${pid}`)).toEqual([0, '', expected]);
+    await stack.json(...words('output lab --delete --yes'));
+    expect(await printed(`logs lab ${pid}`)).toEqual([1, expect.stringContaining('OutputLost'), sha256('')]);
+    await untilWhole();
+  });
+
   test('runs a script that is piped into a console, to its end', async () => {
     expect(await piped('x=6\necho $((x * 7))\nfalse', 'console', 'lab')).toMatchObject({
       code: 1,

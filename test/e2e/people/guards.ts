@@ -85,6 +85,7 @@ export function guardTests() {
   test.each([
     ['GET', 'files/text?path=/home/ana/guarded', undefined, 'does not permit'],
     ['GET', 'runs/{run}/output', undefined, OWNED],
+    ['DELETE', 'runs/{run}/output', undefined, OWNED],
     ['GET', 'jobs/{job}/output', undefined, OWNED],
     ['POST', 'jobs/{job}/control', { action: 'cancel' }, OWNED],
     ['POST', 'processes/{task}/kill', { signal: 'CONT' }, OWNED],

@@ -46,7 +46,7 @@ export function noteEnding(shell: Shell, pid: number, { reason, signal, exitCode
 export function assertComplete({ lost, nextOffset }: OutputEnd, exitCode = 0): void {
   if (lost === 0) return;
   throw new Failure('OutputLost', `${lost} of ${nextOffset} bytes of output are no longer kept`, {
-    hint: 'A DRVM keeps up to the last 8 MiB of a detached program, and the first 1 MiB of a batch job. For more, run it attached in a mol DRVM, or have it write a file.',
+    hint: 'A linux or vm DRVM keeps all output of a detached run until it is deleted. Otherwise a DRVM keeps up to the last 8 MiB of a program, and the first 1 MiB of a batch job.',
     details: { lost },
     exitCode: exitCode || undefined,
   });

@@ -1,9 +1,8 @@
-import { buffer } from 'node:stream/consumers';
 import type { RunView } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { noteEnding, sinkOf } from '../attach/output-sink.js';
 import { Failure } from '../failure.js';
-import { formatInstant, formatMs } from '../quantities.js';
+import { formatBytes, formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 export function parseCount(text: string): number {
@@ -26,29 +25,46 @@ export function registerRuns(program: Command, shell: Shell): void {
     .description('print the saved output of a run, also while its DRVM is stopped')
     .argument('<drvm>')
     .argument('[run]', 'the number from `drvs runs` (default: the newest)', parseCount)
-    .action(async (drvm: string, given: number | undefined) => {
+    .option('--delete', 'delete the output instead, to free disk space')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .action(async (drvm: string, given: number | undefined, options: { delete?: boolean; yes?: boolean }) => {
       const { api } = shell;
       const run = given ?? (await api.list('/drvms/{drvm}/runs', { drvm, max: 1 }))[0]?.number;
       if (run === undefined)
         throw new Failure('NotFound', `${drvm} has no runs`, { hint: 'Start a program with `drvs run`.' });
-      const bytes = await buffer(await api.open('get', '/drvms/{drvm}/runs/{run}/output', { drvm, run }));
+      if (!options.delete) return printOutput(shell, drvm, run);
+      await shell.confirm(`Delete the output of run ${run} of ${drvm}?`, options.yes);
+      await api.delete('/drvms/{drvm}/runs/{run}/output', { drvm, run });
       const view = await api.get('/drvms/{drvm}/runs/{run}', { drvm, run });
-      if (shell.isJson) shell.result({ ...view, output: bytes.toString() }, () => '');
-      else await sinkOf(shell).write('stdout', bytes);
-      if (view.state !== 'exited' && !shell.isJson) shell.note(`drvs: run ${run} ${UNFINISHED[view.state]}`);
-      if (view.state === 'exited' && !shell.isJson)
-        noteEnding(shell, view.pid, { ...view, exitCode: view.exitCode ?? 0 });
-      if (view.keptBytes < view.outputBytes) {
-        throw new Failure(
-          'OutputLost',
-          `only ${view.keptBytes} of ${view.outputBytes} bytes of output are kept`,
-          {
-            hint: 'The history keeps the last 1 MiB of a run, and 16 MiB for a DRVM. For more, have the program write a file.',
-            details: { lost: view.outputBytes - view.keptBytes },
-          },
-        );
-      }
+      shell.result(view, () => `the output of run ${run} is deleted\n`);
     });
+}
+
+async function printOutput(shell: Shell, drvm: string, run: number): Promise<void> {
+  const pieces: Buffer[] = [];
+  const sink = sinkOf(shell);
+  let received = 0;
+  for await (const piece of await shell.api.open('get', '/drvms/{drvm}/runs/{run}/output', { drvm, run })) {
+    received += piece.length;
+    if (shell.isJson) pieces.push(piece);
+    else await sink.write('stdout', piece);
+  }
+  const view = await shell.api.get('/drvms/{drvm}/runs/{run}', { drvm, run });
+  if (shell.isJson) shell.result({ ...view, output: Buffer.concat(pieces).toString() }, () => '');
+  else if (view.state !== 'exited') shell.note(`drvs: run ${run} ${UNFINISHED[view.state]}`);
+  else noteEnding(shell, view.pid, { ...view, exitCode: view.exitCode ?? 0 });
+  // A run that goes on has printed more since.
+  const lost =
+    view.state === 'running' ? view.lostBytes : Math.max(view.lostBytes, view.outputBytes - received);
+  if (!lost) return;
+  throw new Failure(
+    'OutputLost',
+    `only ${view.outputBytes - lost} of ${view.outputBytes} bytes of output are kept`,
+    {
+      hint: 'A linux or vm DRVM keeps all output of a detached run until it is deleted. Of any other run, the history keeps the last 1 MiB.',
+      details: { lost },
+    },
+  );
 }
 
 const UNFINISHED = {
@@ -68,5 +84,6 @@ const COLUMNS: Readonly<Record<string, (run: RunView) => string>> = {
     if (state !== 'exited') return state;
     return `${signal ?? `exit ${exitCode}`}${reason?.startsWith('out of memory') ? ' (out of memory)' : ''}`;
   },
+  OUTPUT: ({ outputBytes, lostBytes }) => formatBytes(outputBytes - lostBytes),
   COMMAND: ({ command }) => command,
 };

@@ -15,7 +15,7 @@ export const RunsQuery = graphql(`
         signal
         reason
         outputBytes
-        keptBytes
+        lostBytes
       }
       pageInfo {
         hasNextPage
@@ -27,5 +27,11 @@ export const RunsQuery = graphql(`
 export const RunOutputQuery = graphql(`
   query RunOutput($drvm: ID!, $run: Int!) {
     runOutput(drvm: $drvm, run: $run)
+  }
+`);
+
+export const DeleteRunOutputMutation = graphql(`
+  mutation DeleteRunOutput($drvm: ID!, $run: Int!) {
+    deleteRunOutput(drvm: $drvm, run: $run)
   }
 `);

@@ -17,7 +17,8 @@ export const RunView = z
     signal: z.string().nullable(),
     reason: z.string().nullable().describe('Why the DVOS ended it'),
     outputBytes: z.number().describe('All that it had written when its output was last saved'),
-    keptBytes: z.int().describe('How much of the end of that is kept'),
+    keptBytes: z.int().describe('How much of the end of that is kept, counted up to 2 GiB'),
+    lostBytes: z.number().describe('How much of its beginning is not kept'),
   })
   .describe('A program that a user started');
 export type RunView = z.infer<typeof RunView>;

@@ -73,7 +73,14 @@ export class DiskGuard {
   async run(): Promise<void> {
     const { table, signal, files, people } = this.deps;
     if (signal.aborted) return;
-    files.usage.attach({ listDeleted: () => this.#listDeleted(), limits: people.table && this.#disks });
+    files.usage.attach({
+      listDeleted: () => this.#listDeleted(),
+      listOutput: () =>
+        table
+          .withKeptOutput()
+          .map(({ uid, log }) => ({ owner: uid && this.#disks.ownerOf(uid), bytes: log.keptBytes })),
+      limits: people.table && this.#disks,
+    });
     while (!signal.aborted) {
       const isIdle =
         this.round === undefined &&

@@ -65,6 +65,16 @@ test('a pool’s quota grows for the others while one person has filled it', asy
   expect(quotaSteps).toEqual([1, 2, 3, 1]);
 });
 
+test('the stored output of runs counts for its person and for the DRVM', async () => {
+  const { files, disks, measure } = await primary([0, 0]);
+  const listOutput = () => [{ owner: disks.ownerOf(ana.uid), bytes: 1000 * MIB }];
+  files.usage.attach({ listDeleted: async () => [], listOutput, limits: disks });
+  await measure();
+  expect(files.disk.usedBytes).toBe(1000 * MIB);
+  await expect(files.requireRoom(ana.uid)).rejects.toThrow('ana uses 1000 MiB');
+  await files.requireRoom(beto.uid);
+});
+
 test('the next primary still refuses the person who filled the disk, and not the larger one', async () => {
   await (await primary([0, 700])).measure(400, 700);
   const { files } = await primary([400, 700]);

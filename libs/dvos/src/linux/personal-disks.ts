@@ -79,7 +79,7 @@ export class PersonalDisks implements PersonalLimits {
       'InsufficientResources',
       msg`${refused}, because ${this.reasonOf(this.ownerOf(uid))}`,
       {
-        hint: 'Remove files, or ask a manager of the DRVM for more room. SSH and consoles still open.',
+        hint: 'Remove files or the output of runs, or ask a manager of the DRVM for more room. SSH and consoles still open.',
         details: { class: 'diskGiB', usedBytes, limitBytes: allowedBytes },
       },
     );

@@ -103,6 +103,18 @@ describe('an output log', () => {
     expect(await readdir(join(state.path, 'output'))).toEqual([]);
   });
 
+  test('that is kept whole holds its writer while the pool refuses, and then stores everything', async () => {
+    const log = Object.assign(new OutputLog(state, 1), { isWhole: true });
+    const { guard } = state;
+    state.guard = () => Promise.reject(new Error('the pool is full'));
+    log.append('stdout', Buffer.alloc(MIB));
+    await log.flush();
+    expect(log.isBehind).toBe(true);
+    state.guard = guard;
+    await log.flush();
+    expect([log.isBehind, (await reopen(1)).keptBytes]).toEqual([false, MIB]);
+  });
+
   test('holds what the pool refuses until its client has it, and then shows a gap', async () => {
     const log = new OutputLog(state, 1);
     const { guard } = state;

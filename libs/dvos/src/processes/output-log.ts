@@ -1,6 +1,7 @@
 /** One process's output on the pool, in plain records (segments.ts). No call blocks the event loop. */
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type WithBody, withBody } from '@drvs/contracts';
 import { logFailure } from '../driver/log-failure.js';
 import {
   decodeRecords,
@@ -17,10 +18,13 @@ import { ifMissing, type StateFolder } from './state-folder.js';
 
 /** A segment is read whole. */
 const SEGMENT_BYTES = 1_048_576;
+/** Of a log that is not kept whole. */
 const MAX_LOG_BYTES = 8 * SEGMENT_BYTES;
 /** Output is gathered for this long, or up to MAX_PENDING_BYTES. Readers see it at once. */
 const FLUSH_AFTER_MS = 50;
 const MAX_PENDING_BYTES = 256 * 1024;
+/** After the pool has refused a write to a log that is kept whole. */
+const RETRY_MS = 1_000;
 
 const folderOf = (state: StateFolder): string => join(state.path, 'output');
 
@@ -33,7 +37,20 @@ export async function listSegments(state: StateFolder): Promise<Map<number, numb
   return segmentsAmong(names);
 }
 
+/** Reads without a primary, and changes nothing. @param path of the state folder */
+export async function storedLog(path: string, pid: number): Promise<OutputLog> {
+  const state: StateFolder = { path, guard: (work) => work() };
+  const names = await readdir(folderOf(state));
+  return new OutputLog(
+    state,
+    pid,
+    segmentsAmong(names.filter((name) => name.startsWith(`${pid}.`))).get(pid),
+  );
+}
+
 export class OutputLog {
+  /** Nothing is dropped, and what the pool refuses stays pending until it is stored. */
+  isWhole = false;
   /** Called when pending output has left memory. */
   onFlushed: () => void = () => {};
   /** Written by the process and not yet to the pool. */
@@ -45,6 +62,7 @@ export class OutputLog {
   #retainFrom = Number.POSITIVE_INFINITY;
   #writing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
+  #isAwaitingRetry = false;
 
   constructor(
     private readonly state: StateFolder,
@@ -71,7 +89,7 @@ export class OutputLog {
   }
 
   get keptBytes(): number {
-    return this.end - (this.starts[0] ?? this.end);
+    return this.end - (this.starts[0] ?? this.storedEnd);
   }
 
   /** The process should pause until `onFlushed`. */
@@ -86,9 +104,10 @@ export class OutputLog {
   }
 
   append(stream: StreamName, bytes: Uint8Array): void {
+    if (bytes.length === 0) return;
     this.#pending.push({ stream, offset: this.end, bytes: new Uint8Array(bytes) });
     this.end += bytes.length;
-    if (this.isBehind) this.storeNow();
+    if (this.isBehind && !this.#isAwaitingRetry) this.storeNow();
     else this.#timer ??= setTimeout(() => this.storeNow(), FLUSH_AFTER_MS);
   }
 
@@ -107,19 +126,33 @@ export class OutputLog {
     return remembered;
   }
 
-  /** Resolves when nothing is pending. Output that the pool refuses is lost. */
+  /** `read` as the reply to `process.readOutput`, with both streams in one. */
+  async readPiece(offset: number): Promise<WithBody<{ offset: number }>> {
+    const pieces = await this.read(offset);
+    return withBody({ offset: pieces[0]?.offset ?? offset }, Buffer.concat(pieces.map(({ bytes }) => bytes)));
+  }
+
+  /** Resolves when nothing is pending, or the pool has refused it. */
   async flush(): Promise<void> {
     while (this.#pending.length > 0 || this.#writing) {
       this.storeNow();
       await this.#writing;
+      if (this.#isAwaitingRetry) return;
     }
   }
 
-  /** Drops all output; `end` stays. */
+  /** Drops the output so far; `end` stays. */
   async clear(): Promise<void> {
-    if (this.#pending.length > 0 || this.#writing) await this.flush();
+    this.#pending = [];
     this.#unsaved = [];
+    this.#fileBytes = Number.POSITIVE_INFINITY;
+    this.onFlushed();
     for (const start of this.starts.splice(0)) await this.#removeSegment(start);
+  }
+
+  /** For the end of a primary's term, after which no write would succeed. */
+  stopRetrying(): void {
+    this.isWhole = false;
   }
 
   storeNow(): void {
@@ -128,7 +161,9 @@ export class OutputLog {
     if (this.#writing || this.#pending.length === 0) return;
     this.#writing = this.#write().then(() => {
       this.#writing = null;
-      if (this.isBehind) this.storeNow();
+      if (this.#isAwaitingRetry) clearTimeout(this.#timer);
+      if (this.#isAwaitingRetry) this.#timer = setTimeout(() => this.storeNow(), RETRY_MS).unref();
+      else if (this.isBehind) this.storeNow();
       else if (this.#pending.length > 0) this.#timer ??= setTimeout(() => this.storeNow(), FLUSH_AFTER_MS);
       this.onFlushed();
     });
@@ -143,18 +178,23 @@ export class OutputLog {
     }
     const path = this.#pathOf(this.starts.at(-1)!);
     const write = this.#fileBytes === 0 ? replaceFile : appendToFile;
+    const isRetry = this.#isAwaitingRetry;
+    this.#isAwaitingRetry = false;
     try {
       await this.state.guard(() => write(this.state, path, records, { syncs: false }));
       this.#fileBytes += records.length;
     } catch (error) {
-      if (this.#fileBytes > 0 || pieces[0]!.offset === 0)
+      if (!isRetry && (this.#fileBytes > 0 || pieces[0]!.offset === 0))
         logFailure(`storing the output of process ${this.pid}`)(error);
       if (this.#fileBytes === 0) this.starts.pop();
       this.#fileBytes = Number.POSITIVE_INFINITY;
+      this.#isAwaitingRetry = this.isWhole;
+      if (this.isWhole) return;
       this.#unsaved = this.#unsaved.concat(pieces);
     }
-    this.#pending = this.#pending.slice(pieces.length);
+    this.#pending = this.#pending.filter(({ offset }) => offset > pieces.at(-1)!.offset);
     this.retain(this.#retainFrom);
+    if (this.isWhole) return;
     while (this.keptBytes > MAX_LOG_BYTES && this.starts.length > 1 && this.starts[1]! <= this.#retainFrom)
       await this.#removeSegment(this.starts.shift()!);
   }

@@ -32,7 +32,10 @@ export function segmentsAmong(names: readonly string[]): Map<number, number[]> {
     .map((name) => name.split('.').map(Number) as [number, number])
     .sort((a, b) => a[0] - b[0] || a[1] - b[1]);
   const segments = new Map<number, number[]>();
-  for (const [pid, start] of found) segments.set(pid, [...(segments.get(pid) ?? []), start]);
+  for (const [pid, start] of found) {
+    if (!segments.has(pid)) segments.set(pid, []);
+    segments.get(pid)!.push(start);
+  }
   return segments;
 }
 

@@ -32,12 +32,12 @@ export interface OutputSource {
 /** Sends the retained output from `offset` on; with `follow`, until the process has ended. */
 export async function sendOutput(
   source: OutputSource,
-  { offset: first, follow }: OutputRequest,
+  { offset: first, follow, tailBytes = Number.POSITIVE_INFINITY }: OutputRequest,
   context: RpcContext,
 ): Promise<OutputResult> {
   // Without `follow`, a fast writer must not keep the response open.
   const last = follow ? Number.POSITIVE_INFINITY : source.end();
-  let next = first;
+  let next = Math.max(first, source.end() - tailBytes);
   let lost = 0;
   for (;;) {
     const [end, hasEnded] = [source.end(), source.hasEnded()];

@@ -8,6 +8,7 @@ import {
   capabilitiesOf,
   DrvsError,
   type RpcCallOptions,
+  RUN_TAIL_BYTES,
   type StartProcess,
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
@@ -20,8 +21,8 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
-import { MAX_KEPT_BYTES, type MoreOutput, runRepository } from './run.repository.js';
-import { isPrimaryLost, stateOfExit } from './run-state.js';
+import { type MoreOutput, runRepository } from './run.repository.js';
+import { isPrimaryLost, isUnknownProcess, stateOfExit } from './run-state.js';
 
 const ROUND_EVERY_MS = 5_000;
 const RUNS_PER_ROUND = 200;
@@ -126,8 +127,9 @@ export class RunRecorder extends RecurringService {
   }
 
   /** The DRVM starts on other storage, where the same pids may mean other programs. */
-  abandonAll(drvmId: string): Promise<void> {
-    return runRepository.abandon(this.database.unrestricted, { drvmId });
+  async abandonAll(drvmId: string): Promise<void> {
+    await runRepository.forgetStored(this.database.unrestricted, { drvmId });
+    await runRepository.abandon(this.database.unrestricted, { drvmId });
   }
 
   async #cutOff(drvmId: string): Promise<void> {
@@ -163,11 +165,11 @@ export class RunRecorder extends RecurringService {
       tail.add((header as { offset: number }).offset, bytes);
     const reply = await this.#read(drvm, run, Number(run.outputBytes), { signal, onChunk });
     if (reply === null) return runRepository.abandon(this.database.unrestricted, run);
-    const { exit, nextOffset } = reply;
+    const { exit, nextOffset, storedBytes = 0 } = reply;
     const hasMore = nextOffset > run.outputBytes;
     if (!hasMore && !exit) return;
     await this.database.system(async (tx) => {
-      if (hasMore) await runRepository.appendOutput(tx, run, tail.until(nextOffset));
+      if (hasMore) await runRepository.appendOutput(tx, run, { ...tail.until(nextOffset), storedBytes });
       if (!exit) return;
       await runRepository.finish(tx, run, stateOfExit(exit), exit);
       await runRepository.prune(tx, run.drvmId);
@@ -182,13 +184,11 @@ export class RunRecorder extends RecurringService {
   /** @returns null if the DRVM does not know the process */
   async #read(drvm: DrvmRow, { pid }: Run, offset: number, options: RpcCallOptions) {
     const { node } = primarySliceOf(drvm);
+    const request = { pid, offset, tailBytes: RUN_TAIL_BYTES };
     try {
-      return (await this.links.callContainer(node, drvm.id, 'process.output', { pid, offset }, options))
-        .result;
+      return (await this.links.callContainer(node, drvm.id, 'process.output', request, options)).result;
     } catch (error) {
-      // An agent that lacks the container also responds with NotFound.
-      const { code, message } = DrvsError.from(error);
-      if (code === 'NotFound' && message.includes(`no process ${pid}`)) return null;
+      if (isUnknownProcess(error, pid)) return null;
       throw error;
     }
   }
@@ -233,13 +233,13 @@ class OutputTail {
     this.#pieces.push(bytes);
     this.#bytes += bytes.length;
     this.next = offset + bytes.length;
-    while (this.#bytes - this.#pieces[0]!.length >= MAX_KEPT_BYTES) {
+    while (this.#bytes - this.#pieces[0]!.length >= RUN_TAIL_BYTES) {
       this.#bytes -= this.#pieces.shift()!.length;
       this.#hasGap = true;
     }
   }
 
-  until(end: number): MoreOutput {
+  until(end: number): Omit<MoreOutput, 'storedBytes'> {
     return { bytes: Buffer.concat(this.#pieces), end, hasGap: this.#hasGap };
   }
 }

@@ -1,11 +1,9 @@
-import type { ExitStatus, RunView } from '@drvs/contracts';
+import { type ExitStatus, RUN_TAIL_BYTES, type RunView } from '@drvs/contracts';
 import type { Run } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
-/** Of one run, the end of its output. */
-export const MAX_KEPT_BYTES = 1_048_576;
 /** Of one DRVM. */
-const MAX_DRVM_KEPT_BYTES = 16 * MAX_KEPT_BYTES;
+const MAX_DRVM_KEPT_BYTES = 16 * RUN_TAIL_BYTES;
 const MAX_DRVM_RUNS = 500;
 /** How often the output of a running program is saved. */
 const CHECK_EVERY_MS = 60_000;
@@ -19,6 +17,8 @@ export interface MoreOutput {
   end: number;
   /** Some output before `bytes` is missing. */
   hasGap: boolean;
+  /** How much of the output before `end` is in the DRVM's pool. */
+  storedBytes: number;
 }
 
 const keyOf = ({ drvmId, number }: Run) => ({ drvmId, number });
@@ -66,7 +66,11 @@ export const runRepository = {
   },
 
   /** @param run as it was when the reading began. Others may have saved a part of the same output since. */
-  async appendOutput(tx: Transaction, run: Run, { bytes, end, hasGap }: MoreOutput): Promise<void> {
+  async appendOutput(
+    tx: Transaction,
+    run: Run,
+    { bytes, end, hasGap, storedBytes }: MoreOutput,
+  ): Promise<void> {
     const { drvmId, number } = run;
     const [row] = await tx.$queryRaw<{ saved: bigint }[]>`
       SELECT output_bytes AS saved FROM run
@@ -76,11 +80,24 @@ export const runRepository = {
     const where = { drvmId_number: keyOf(run) };
     const isAdjacent = !hasGap || fresh.length === 0 || fresh.length < bytes.length;
     const before = isAdjacent && row.saved > 0 ? await tx.runOutput.findUnique({ where }) : null;
-    const kept = Buffer.concat([before?.bytes ?? new Uint8Array(), fresh]).subarray(-MAX_KEPT_BYTES);
+    const kept = Buffer.concat([before?.bytes ?? new Uint8Array(), fresh]).subarray(-RUN_TAIL_BYTES);
     await tx.$executeRaw`
       INSERT INTO run_output VALUES (${drvmId}::uuid, ${number}, ${kept})
       ON CONFLICT (drvm_id, number) DO UPDATE SET bytes = excluded.bytes`;
-    await tx.run.updateMany({ where: keyOf(run), data: { outputBytes: end, keptBytes: kept.length } });
+    await tx.run.updateMany({
+      where: keyOf(run),
+      data: { outputBytes: end, keptBytes: kept.length, storedBytes },
+    });
+  },
+
+  async deleteOutput(tx: Transaction, run: Run): Promise<void> {
+    await tx.run.updateMany({ where: keyOf(run), data: { keptBytes: 0, storedBytes: 0 } });
+    await tx.runOutput.deleteMany({ where: keyOf(run) });
+  },
+
+  /** The pool no longer has the output of these runs. */
+  async forgetStored(tx: Transaction, where: { drvmId: string; number?: number }): Promise<void> {
+    await tx.run.updateMany({ where, data: { storedBytes: 0 } });
   },
 
   /** A program that exits when its DRVM's stop signals it has still been cut off. */
@@ -110,7 +127,8 @@ export const runRepository = {
 
   /**
    * Enforces the limits of one DRVM on its final records. The newest stay, up to half of each limit. Of the rest, the person
-   * who holds the most loses their oldest first. Rows that others are changing are left to the next time.
+   * who holds the most loses their oldest first. A run stays while the pool has more of its output than the history could hold.
+   * Rows that others are changing are left to the next time.
    */
   async prune(tx: Transaction, drvmId: string): Promise<void> {
     await tx.$executeRaw`
@@ -124,9 +142,10 @@ export const runRepository = {
         SELECT number, row_number() OVER (ORDER BY own_runs, number DESC) AS place,
           sum(kept_bytes) OVER (ORDER BY own_bytes, number DESC) AS bytes FROM held
       ), excess AS (
-        SELECT r.drvm_id, r.number, place > ${MAX_DRVM_RUNS} AS is_surplus FROM run r JOIN ranked USING (number)
+        SELECT r.drvm_id, r.number, place > ${MAX_DRVM_RUNS} AND r.stored_bytes <= ${RUN_TAIL_BYTES} AS is_surplus
+        FROM run r JOIN ranked USING (number)
         WHERE r.drvm_id = ${drvmId}::uuid
-          AND (place > ${MAX_DRVM_RUNS} OR (bytes > ${MAX_DRVM_KEPT_BYTES} AND r.kept_bytes > 0))
+          AND ((place > ${MAX_DRVM_RUNS} AND r.stored_bytes <= ${RUN_TAIL_BYTES}) OR (bytes > ${MAX_DRVM_KEPT_BYTES} AND r.kept_bytes > 0))
         FOR UPDATE OF r SKIP LOCKED
       ), emptied AS (
         UPDATE run SET kept_bytes = 0 WHERE (drvm_id, number, false) IN (SELECT * FROM excess)

@@ -1,5 +1,6 @@
+import { Readable } from 'node:stream';
 import { type Page, RunView } from '@drvs/contracts';
-import { Get, Param, Res } from '@nestjs/common';
+import { Delete, Get, Param, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
@@ -8,6 +9,7 @@ import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
+import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { RunNumber, RunsService } from './runs.service.js';
 
 @RestController('api/v1/drvms/:drvm/runs', 'processes')
@@ -40,7 +42,8 @@ export class RunsController {
   @Get(':run/output')
   @Endpoint({
     summary: 'Download the saved output of a run',
-    description: 'The last 1 MiB of standard output and standard error, interleaved.',
+    description:
+      'Standard output and standard error, interleaved: all of a detached run in a linux or vm DRVM, and the last 1 MiB of any other.',
     media: { type: OCTET_STREAM },
   })
   async output(
@@ -49,7 +52,23 @@ export class RunsController {
     @Param('run', new ZodPipe(RunNumber)) run: number,
     @Res() reply: FastifyReply,
   ): Promise<void> {
-    const { name, bytes } = await this.runs.output(actor, drvm, run);
-    await reply.headers(attachmentHeaders(name, OCTET_STREAM)).send(Buffer.from(bytes));
+    const { name, pieces } = await this.runs.output(actor, drvm, run);
+    await reply
+      .headers(attachmentHeaders(name, OCTET_STREAM))
+      .send(Readable.from(pieces, { objectMode: false, highWaterMark: 1 }));
+  }
+
+  @Delete(':run/output')
+  @Endpoint({
+    summary: 'Delete the saved output of a run, to free disk space',
+    status: 204,
+    problems: THROUGH_CONTAINER,
+  })
+  deleteOutput(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('run', new ZodPipe(RunNumber)) run: number,
+  ): Promise<void> {
+    return this.runs.deleteOutput(actor, drvm, run);
   }
 }

@@ -1,5 +1,7 @@
-import { RunView } from '@drvs/contracts';
-import { Args, Int, Query, Resolver } from '@nestjs/graphql';
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { RUN_TAIL_BYTES, RunView } from '@drvs/contracts';
+import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -8,7 +10,7 @@ import {
   connectionOf,
   pageQuery,
 } from '../../platform/graphql/connections.js';
-import { Reader } from '../../platform/graphql/current-actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { RunsService } from './runs.service.js';
@@ -38,12 +40,24 @@ export class RunsResolver {
     return this.service.show(actor, drvm, run);
   }
 
-  @Query(() => String, { description: 'The saved output of a run; bytes that are not UTF-8 become U+FFFD' })
+  @Query(() => String, {
+    description: 'The last 1 MiB of the saved output of a run; bytes that are not UTF-8 become U+FFFD',
+  })
   async runOutput(
     @Reader() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('run', { type: () => Int }) run: number,
   ): Promise<string> {
-    return new TextDecoder().decode((await this.service.output(actor, drvm, run)).bytes);
+    return text(Readable.from((await this.service.output(actor, drvm, run, RUN_TAIL_BYTES)).pieces));
+  }
+
+  @Mutation(() => Boolean, { description: 'Deletes the saved output of a run, to free disk space' })
+  async deleteRunOutput(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('run', { type: () => Int }) run: number,
+  ): Promise<boolean> {
+    await this.service.deleteOutput(actor, drvm, run);
+    return true;
   }
 }

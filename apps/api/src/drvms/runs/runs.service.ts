@@ -1,6 +1,7 @@
 import { DrvsError, msg, type Page, type RunView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { Run } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -10,8 +11,10 @@ import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { askerFor } from '../state/person.js';
+import { runRepository } from './run.repository.js';
 import { RunRecorder } from './run-recorder.js';
 import { runViewOf } from './run-state.js';
+import { StoredOutput } from './stored-output.js';
 
 export const RunNumber = z.coerce.number().int().min(1).max(2_147_483_647);
 
@@ -22,6 +25,7 @@ export class RunsService {
     private readonly database: Database,
     private readonly recorder: RunRecorder,
     private readonly audit: AuditService,
+    private readonly stored: StoredOutput,
   ) {}
 
   async list(actor: Actor, drvm: string, query: PageQuery): Promise<Page<RunView>> {
@@ -35,11 +39,17 @@ export class RunsService {
   }
 
   async show(actor: Actor, drvm: string, number: number): Promise<RunView> {
-    return this.#show(actor, await this.#find(actor, drvm), number);
+    const found = await this.#find(actor, drvm);
+    return runViewOf(await this.#row(actor, found, number), found);
   }
 
-  /** Standard output and standard error, in the order in which they were written. */
-  async output(actor: Actor, drvm: string, number: number): Promise<{ name: string; bytes: Uint8Array }> {
+  /** Standard output and standard error, in the order in which they were written. @param maxBytes of their end */
+  async output(
+    actor: Actor,
+    drvm: string,
+    number: number,
+    maxBytes = Number.POSITIVE_INFINITY,
+  ): Promise<{ name: string; pieces: AsyncIterable<Uint8Array> | Uint8Array[] }> {
     const found = await this.#find(actor, drvm);
     // To get this far with a private DRVM, an auditor has a share.
     if (actor.role === 'auditor' && !found.isPrivate) {
@@ -47,53 +57,73 @@ export class RunsService {
         hint: 'Ask a member or an administrator of the department.',
       });
     }
-    await this.#show(actor, found, number);
-    await this.#requireOwn(actor, found, number);
+    const run = await this.#row(actor, found, number);
+    await this.#requireOwn(actor, found, run, 'run.output');
+    const name = `${found.name}-run-${number}.txt`;
+    if (Math.min(Number(run.storedBytes), maxBytes) > run.keptBytes) {
+      const pieces = await this.stored.open(found, run, Math.max(0, Number(run.outputBytes) - maxBytes));
+      if (pieces) return { name, pieces };
+      await runRepository.forgetStored(this.database.unrestricted, { drvmId: found.id, number });
+    }
     const output = await this.database.as(actor, (tx) =>
       tx.runOutput.findUnique({ where: { drvmId_number: { drvmId: found.id, number } } }),
     );
-    return { name: `${found.name}-run-${number}.txt`, bytes: output?.bytes ?? new Uint8Array() };
+    return { name, pieces: output ? [output.bytes] : [] };
   }
 
-  /** A manager may read the output of others, which is audited, unless they have the site's accounts. */
-  async #requireOwn(actor: Actor, drvm: DrvmRow, number: number): Promise<void> {
-    const [run, asker] = await this.database.as(
-      actor,
-      async (tx) =>
-        [
-          await tx.run.findUnique({ where: { drvmId_number: { drvmId: drvm.id, number } } }),
-          await askerFor(tx, actor, drvm),
-        ] as const,
-    );
-    if (!run?.personId || run.personId === asker?.id) return;
+  /** Frees the room that the output takes within the disk limit. The run stays in the history. */
+  async deleteOutput(actor: Actor, drvm: string, number: number): Promise<void> {
+    requirePermission(actor, 'process:write');
+    const found = await this.#find(actor, drvm, 'use');
+    const run = await this.#row(actor, found, number);
+    await this.#requireOwn(actor, found, run, 'run.deleteOutput');
+    if (run.storedBytes > 0) await this.stored.delete(found, run);
+    await this.database.system(async (tx) => {
+      await runRepository.deleteOutput(tx, run);
+      await this.audit.append(tx, actor, 'run.deleteOutput', `drvm/${found.name}`, found.tenantId, {
+        run: number,
+      });
+    });
+  }
+
+  /** A manager may delete the output of others, and read it unless they have the site's accounts. Both are audited. */
+  async #requireOwn(
+    actor: Actor,
+    drvm: DrvmRow,
+    run: Run,
+    action: 'run.output' | 'run.deleteOutput',
+  ): Promise<void> {
+    const { number } = run;
+    const asker = await this.database.as(actor, (tx) => askerFor(tx, actor, drvm));
+    if (!run.personId || run.personId === asker?.id) return;
     if (asker?.access !== 'manage')
       throw new DrvsError('NotAllowed', msg`run ${number} belongs to ${run.startedBy}`, {
         hint: 'Only its owner and the managers of the DRVM may do that.',
       });
-    if (peopleSettingsOf(drvm.request).accounts === 'site')
+    if (action === 'run.output' && peopleSettingsOf(drvm.request).accounts === 'site')
       throw new DrvsError('NotAllowed', msg`run ${number} belongs to ${run.startedBy}`, {
         hint: "With the site's accounts, a manager can end or move the work of others, and cannot look into it.",
       });
-    const details = { action: 'run.output', owner: run.startedBy, subject: `run ${number}` };
+    const details = { action, owner: run.startedBy, subject: `run ${number}` };
     await this.audit.record(actor, 'account.override', `drvm/${drvm.name}`, drvm.tenantId, details);
   }
 
-  async #show(actor: Actor, drvm: DrvmRow, number: number): Promise<RunView> {
+  async #row(actor: Actor, drvm: DrvmRow, number: number): Promise<Run> {
     await this.recorder.refresh(drvm, number);
     const run = await this.database.as(actor, (tx) =>
       tx.run.findUnique({ where: { drvmId_number: { drvmId: drvm.id, number } } }),
     );
-    if (run) return runViewOf(run, drvm);
+    if (run) return run;
     throw new DrvsError('NotFound', msg`${drvm.name} has no run ${number}`, {
       hint: msg`It may have expired. See \`drvs runs ${drvm.name}\`.`,
     });
   }
 
-  #find(actor: Actor, reference: string): Promise<DrvmRow> {
+  #find(actor: Actor, reference: string, needed: 'view' | 'use' = 'view'): Promise<DrvmRow> {
     requirePermission(actor, 'process:read');
     return this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
-      await requireAccess(tx, actor, drvm, 'view');
+      await requireAccess(tx, actor, drvm, needed);
       return drvm;
     });
   }

@@ -238,7 +238,7 @@ const COUNTERPARTS = {
   },
   jobLoans: { list: 'jobLoans' },
   projects: { list: 'projects', set: 'setProject', remove: 'removeProject' },
-  runs: { list: 'runs', show: 'run', output: 'runOutput' },
+  runs: { list: 'runs', show: 'run', output: 'runOutput', deleteOutput: 'deleteRunOutput' },
   schedules: {
     list: 'schedules',
     create: 'createSchedule',

@@ -185,6 +185,7 @@ export class Migrations {
         formerFailure = message;
         if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS && !isLasting)
           continue;
+        if (outcome.kind === 'stayed' && pinnedBy(outcome.error)) await askIdleLoginToLeave(task);
         throw this.#report(task, failure, pinnedBy(outcome.error));
       }
       const { bytes, pauseMs } = move;
@@ -337,7 +338,6 @@ export class Migrations {
   #report(task: Task, failure: DrvsError, pinned?: string): DrvsError {
     if (pinned !== undefined && task.state === 'running') {
       task.record.pinned = pinned;
-      askIdleLoginToLeave(task);
       this.deps.table.saveLater(task);
     }
     this.deps.announce('process.migration-failed', task, failure.message);

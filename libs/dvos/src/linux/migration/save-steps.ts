@@ -95,7 +95,7 @@ export async function revert(
       await attempt.connect();
     }
     tasks.finishMove(task);
-    if (pinnedBy(failure)) askIdleLoginToLeave(task);
+    if (pinnedBy(failure)) void askIdleLoginToLeave(task);
   } catch (error) {
     if (!attempt.isObsolete) tasks.lose(task, `${lostBecause}: ${DrvsError.from(error).message}`);
   }

@@ -43,6 +43,8 @@ export interface PersonalLimits {
 /** What a primary adds to the measurements. */
 interface UsageSources {
   listDeleted(): Promise<DeletedFile[]>;
+  /** The stored output of runs, which is outside `/home`. An owner is a host uid. */
+  listOutput?(): { owner?: number; bytes: number }[];
   limits?: PersonalLimits;
 }
 
@@ -54,6 +56,8 @@ export class HomeUsage {
   usedFiles: number | undefined;
   /** Of deleted files that are still open. `usedBytes` includes it. */
   deletedBytes = 0;
+  /** Of runs. `usedBytes` includes it. */
+  #outputBytes = 0;
   #measuring: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isWatching = false;
@@ -195,11 +199,13 @@ export class HomeUsage {
     deleted: readonly DeletedFile[],
   ): Promise<void> {
     this.deletedBytes = deleted.reduce((sum, { bytes }) => sum + bytes, 0);
-    this.usedBytes = usedBytes + this.deletedBytes;
+    const outputs = this.#sources?.listOutput?.() ?? [];
+    this.#outputBytes = outputs.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.usedBytes = usedBytes + this.deletedBytes + this.#outputBytes;
     this.usedFiles = files;
     this.#isKnown = true;
     const used = new Map<number, number>();
-    for (const { owner = 0, bytes } of [...(owners ?? []), ...deleted])
+    for (const { owner = 0, bytes } of [...(owners ?? []), ...deleted, ...outputs])
       used.set(owner, (used.get(owner) ?? 0) + bytes);
     await this.#sources?.limits
       ?.measured(owners && used, this.usedBytes)
@@ -208,6 +214,8 @@ export class HomeUsage {
 
   #describe(): string {
     const [used, limit] = [this.usedBytes, this.limitBytes].map((bytes) => Math.round(bytes / MIB));
-    return `/home uses ${used} of its ${limit} MiB`;
+    const output = Math.round(this.#outputBytes / MIB);
+    if (output === 0) return `/home uses ${used} of its ${limit} MiB`;
+    return `/home uses ${used} of its ${limit} MiB, with ${output} MiB of output that \`drvs output --delete\` removes`;
   }
 }

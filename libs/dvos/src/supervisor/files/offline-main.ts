@@ -3,6 +3,7 @@ import { lstat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DrvsError, msg, withBody } from '@drvs/contracts';
 import { type Params, parseParameters } from '../../driver/methods.js';
+import { storedLog } from '../../processes/output-log.js';
 import { systemError, unless } from './directory.js';
 import { fileError } from './file-errors.js';
 import { list, readFile, removeEntry, rename, stat, writeFile } from './file-operations.js';
@@ -61,4 +62,9 @@ serve('file.rename', 'renamed', (home, { from, to, noReplace }) => rename(home, 
 serve('file.remove', 'removed', async (home, { path }) => {
   await using found = await Lookup.of(home, path, 'write');
   if (!(await removeEntry(found))) throw systemError('ENOTEMPTY');
+});
+peer.handle('process.readOutput', async (request) => {
+  const { folder, params } = request as OfflineRequest;
+  const { pid, offset } = parseParameters('process.readOutput', params);
+  return (await storedLog(join(folder, 'state'), pid)).readPiece(offset);
 });

@@ -14,6 +14,7 @@ import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
 import type { TaskPorts } from '../network/task-ports.js';
 import { taskRightsOf } from '../people/rights.js';
+import type { StoredOutputMethods } from '../primary/methods.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import {
@@ -48,7 +49,7 @@ export class Interactive {
   readonly #applications: Applications;
   #sftpServerName: string | undefined;
 
-  readonly methods: OptionalMethods['logins'] = {
+  readonly methods: Omit<OptionalMethods['logins'], keyof StoredOutputMethods> = {
     'stream.open': ({ stream, target, ...request }, { signal }) =>
       this.#open(stream, target, taskRightsOf(request) === 'limited', signal).then((pid) => ({ pid })),
     'stream.read': async ({ stream, offset }, context) => {

@@ -11,6 +11,8 @@ import { isListening } from './listening.js';
 
 export const LOGIN_PORT = 61_022;
 const LISTEN_TIMEOUT_MS = 150_000;
+/** A drain that finds the login gone after this goes on at once. */
+const LEAVE_WAIT_MS = 3_000;
 const RETRY_MS = 10;
 /** A login task lingers for minutes after a connection, so one that has just accepted is not about to end. */
 const CHECKED_FOR_MS = 60_000;
@@ -102,8 +104,10 @@ export class Logins {
 }
 
 /** For a task that cannot move. If it is a login without processes, it saves its temporary files in the home and ends. */
-export function askIdleLoginToLeave({ record, session }: Task): void {
-  if (record.loginKey !== undefined) session.signal(constants.signals.SIGURG);
+export async function askIdleLoginToLeave({ record, session, changes }: Task): Promise<void> {
+  if (record.loginKey === undefined) return;
+  session.signal(constants.signals.SIGURG);
+  await changes.within(LEAVE_WAIT_MS, () => record.ending !== undefined);
 }
 
 /** What a session runs. The login task replaces the first argument with $SHELL. */

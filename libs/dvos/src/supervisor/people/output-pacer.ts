@@ -5,7 +5,6 @@
 import type { Task } from '../primary/task.js';
 
 const BYTES_PER_MS = (4 * 1_048_576) / 1_000;
-/** Twice what is kept of a task's output. */
 const BURST_BYTES = 16 * 1_048_576;
 const TURN_MS = 25;
 

@@ -18,12 +18,17 @@ function fitted(rows: ProcessRow[], maxCharacters = 512): ProcessRow[] {
   return fitted(shortened, maxCharacters / 2);
 }
 
+export type StoredOutputMethods = Pick<
+  OptionalMethods['logins'],
+  'process.readOutput' | 'process.deleteOutput'
+>;
+
 const done = (_: unknown): Record<string, never> => ({});
 
 export const processMethods = (
   deps: UsageDeps & Parts<'launcher' | 'streams' | 'uploads' | 'people'>,
   rows: () => ProcessRow[],
-): ProcessMethods & OptionalMethods['streamedInput'] => ({
+): ProcessMethods & OptionalMethods['streamedInput'] & StoredOutputMethods => ({
   async 'process.start'({ program, args, stdinPath, ...request }) {
     await deps.uploads.requireRoom(deps.people.accountOf(request.user)?.uid);
     const { pid, record } = await deps.launcher.start({
@@ -47,7 +52,14 @@ export const processMethods = (
     await deps.tasks.wait(pid, signal);
     return deps.tasks.diagnosed(task, { isUrgent: true });
   },
-  'process.output': (params, context) => deps.streams.output(params, context),
+  async 'process.output'(params, context) {
+    const { record, log } = deps.table.known(params.pid);
+    const result = await deps.streams.output(params, context);
+    if (!record.keepsOutput) return result;
+    return { ...result, storedBytes: Math.max(0, log.keptBytes - (log.end - result.nextOffset)) };
+  },
+  'process.readOutput': ({ pid, offset }) => deps.table.known(pid).log.readPiece(offset),
+  'process.deleteOutput': async ({ pid }) => done(await deps.table.find(pid)?.log.clear()),
   'process.acknowledge': (params) => done(deps.streams.acknowledge(params)),
   'process.detach': ({ pid }) => done(deps.streams.detach(pid)),
   'process.input': (params, { body }) => deps.streams.input(params, body),

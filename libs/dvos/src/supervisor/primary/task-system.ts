@@ -19,6 +19,7 @@ import { Launcher } from './launcher.js';
 import { Links } from './links.js';
 import { processMethods } from './methods.js';
 import { Nodes } from './nodes.js';
+import { OutputRoom } from './output-room.js';
 import type { TaskParts } from './parts.js';
 import { PrimaryMemory } from './primary-memory.js';
 import { Recovery } from './recovery.js';
@@ -44,6 +45,7 @@ export class TaskSystem {
   readonly recovery: Recovery;
   readonly methods: PrimaryMethods;
   readonly #pacer = new OutputPacer();
+  readonly #outputRoom: OutputRoom;
 
   constructor(options: TermOptions, handover: Handover, kind: TaskKind) {
     const { files, stateFolder } = options;
@@ -60,6 +62,7 @@ export class TaskSystem {
     const streams = new TaskStreams({ ...basics, table, tasks });
     const launcher = new Launcher({ ...basics, table, nodes, tasks, streams });
     this.parts = { ...basics, table, links, nodes, tasks, streams, launcher, connections, memory };
+    this.#outputRoom = new OutputRoom(this.parts);
     this.ports = new TaskPorts(table, kind.addressOf);
     this.interactive = new Interactive(this.parts, this.ports);
     this.consoles = taskConsoles(this.parts);
@@ -138,6 +141,7 @@ export class TaskSystem {
   close(): void {
     this.term.close();
     for (const { session } of this.parts.table.alive()) session.close();
+    for (const { log } of this.parts.table.all()) log.stopRetrying();
   }
 
   readonly #rows = (): ProcessRow[] => {
@@ -154,6 +158,7 @@ export class TaskSystem {
       exit: (ending) => this.parts.tasks.exited(task, ending),
       violation: (reason) => this.parts.tasks.abort(task, reason),
       printed: (bytes) => {
+        this.#outputRoom.charge(task, bytes);
         // An attached client sets the pace itself.
         if (this.parts.people.areSeveral && task.uid !== undefined && task.streams.acknowledged === null)
           this.#pacer.charge(task.uid, task, bytes);

@@ -1,6 +1,6 @@
 /** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
+import { DrvsError, MAX_TASKS, msg, RUN_TAIL_BYTES } from '@drvs/contracts';
 import { z } from 'zod';
 import { type Claim, surplusOf } from '../../driver/fair-share.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -14,8 +14,9 @@ import { TaskLoads } from './task-loads.js';
 
 /** Jobs leave these to logins and consoles. */
 const SLOTS_OUTSIDE_JOBS = 64;
+/** Runs whose output is kept are counted apart from the other tasks, so that many jobs do not displace them. */
 const MAX_ENDED_TASKS = 1_000;
-/** Of the tasks that have ended, together. */
+/** Of the ended tasks whose output is not kept whole: that of attached clients and of applications. */
 const MAX_ENDED_OUTPUT_BYTES = 128 * 1_048_576;
 const SETTLE_RETRY_MS = 1_000;
 /** The consoles share this much earlier output in a handover, which must fit in one message. */
@@ -46,6 +47,8 @@ const succeeds = (work: Promise<void>): Promise<boolean> =>
     () => true,
     () => false,
   );
+
+const hasKeptOutput = ({ record, log }: Task): boolean => record.keepsOutput === true && log.keptBytes > 0;
 
 export class TaskTable {
   readonly loads = new TaskLoads();
@@ -116,6 +119,11 @@ export class TaskTable {
   /** The uploads that tasks still need. */
   filesInUse(): string[] {
     return this.alive().flatMap(({ record }) => record.temporaryFiles ?? []);
+  }
+
+  /** The tasks whose stored output counts toward the disk limit. */
+  withKeptOutput(): Task[] {
+    return this.all().filter(hasKeptOutput);
   }
 
   /** For jobs. */
@@ -241,13 +249,20 @@ export class TaskTable {
   }
 
   #prune(): void {
-    for (const task of surplusOf(MAX_ENDED_TASKS, this.ended(), ({ uid }) => ({ uid }))) {
+    const { kept = [], others = [] } = Object.groupBy(this.ended(), (task) =>
+      hasKeptOutput(task) ? 'kept' : 'others',
+    );
+    // A run with more stays until its output is deleted. The disk limit bounds their number.
+    const small = kept.filter(({ log }) => log.keptBytes <= RUN_TAIL_BYTES);
+    for (const task of [small, others].flatMap((tasks) =>
+      surplusOf(MAX_ENDED_TASKS, tasks, ({ uid }) => ({ uid })),
+    )) {
       this.#ended.delete(task.pid);
       this.#withScreens.delete(task);
       this.releaseRequestKey(task);
       void task.log.clear();
     }
     const outputOf = ({ uid, log }: Task): Claim => ({ uid, amount: log.keptBytes });
-    for (const { log } of surplusOf(MAX_ENDED_OUTPUT_BYTES, this.ended(), outputOf)) void log.clear();
+    for (const { log } of surplusOf(MAX_ENDED_OUTPUT_BYTES, others, outputOf)) void log.clear();
   }
 }

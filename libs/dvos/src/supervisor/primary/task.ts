@@ -9,6 +9,7 @@ import {
 import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
 import type { OutputLog } from '../../processes/output-log.js';
+import type { StreamName } from '../../processes/segments.js';
 import type { Command } from '../init/command.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
 import type { TaskRecord } from '../state/task-record.js';
@@ -109,6 +110,10 @@ export class Task {
   isTerminating = false;
   /** Its person prints faster than their rate allows. */
   isThrottled = false;
+  /** Its output waits for room on the disk (output-room.ts). */
+  isOutOfRoom = false;
+  /** It was sent a signal that may end it. */
+  isSignalled = false;
   /** Why the DRVM is ending it, if a failure is the cause. */
   givenUpBecause: string | undefined;
   /** After its end: resolves when its container is removed, and its last usage is known. */
@@ -134,6 +139,7 @@ export class Task {
     this.screen = record.console && (live?.screen || !record.ending) ? new TaskScreen(live?.screen) : null;
     this.#isStopped = live?.isStopped ?? false;
     this.session = this.#newSession(live?.session);
+    log.isWhole = record.keepsOutput === true;
     log.onFlushed = () => {
       this.session.outputStored(log.storedEnd);
       this.pace();
@@ -195,14 +201,18 @@ export class Task {
     return { pid, slot, reservation, account, user, container };
   }
 
-  /** Blocks the task's output while it is throttled, or the pool, the attached client or a console's viewers are behind. */
+  /** Blocks the task's output while it is throttled, or the disk is full, or the pool, the attached client or a console's viewers are behind. */
   pace(): void {
     const { log, screen } = this;
     const acknowledged = this.streams.acknowledged ?? Number.POSITIVE_INFINITY;
     log.retain(acknowledged);
     if (this.state === 'ended') return;
     this.session.pauseOutput(
-      this.isThrottled || log.isBehind || log.end - acknowledged >= OUTPUT_WINDOW_BYTES || !!screen?.isBehind,
+      this.isThrottled ||
+        this.isOutOfRoom ||
+        log.isBehind ||
+        log.end - acknowledged >= OUTPUT_WINDOW_BYTES ||
+        !!screen?.isBehind,
     );
   }
 
@@ -296,6 +306,17 @@ export class Task {
     };
   }
 
+  /** The output of an application is a service's log, of which only the end is kept. */
+  #store(stream: StreamName, bytes: Uint8Array): void {
+    const { record, log, streams } = this;
+    const isRun = record.ppid === 0 && record.application === undefined && !record.isSilent;
+    if (isRun && streams.acknowledged === null && !streams.isOutputClosed) {
+      record.keepsOutput = true;
+      log.isWhole = true;
+    }
+    log.append(stream, bytes);
+  }
+
   #newSession(state?: InitSessionState): InitSession {
     const { printed, ...given } = this.handlersOf(this);
     const handlers: InitHandlers = {
@@ -303,7 +324,7 @@ export class Task {
       log: this.record.console ? undefined : this.log,
       output: (stream, bytes) => {
         if (this.record.console) this.screen?.append(bytes);
-        else this.log.append(stream, bytes);
+        else this.#store(stream, bytes);
         printed(bytes.length);
         this.pace();
         this.changes.notify();

@@ -51,6 +51,8 @@ export class Tasks {
     const { ending } = task.record;
     if (ending)
       throw new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${ending.exitCode})`);
+    task.isSignalled ||= signal.action === 'terminate';
+    task.changes.notify();
     if (task.state === 'running' || task.state === 'migrating') task.session.signal(signal.number);
     else if (signal.action === 'terminate') this.end(task, endingOfSignal(signal.number));
     if (signal.number === SIGKILL) {
@@ -73,6 +75,8 @@ export class Tasks {
       this.abort(task, reason);
       return;
     }
+    task.isSignalled = true;
+    task.changes.notify();
     // An interactive shell ignores SIGTERM.
     if (task.record.console) task.session.hangUp();
     else task.session.signal(SIGTERM);

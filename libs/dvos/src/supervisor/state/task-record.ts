@@ -73,6 +73,8 @@ export const TaskRecord = z.object({
   cpuMs: z.number(),
   /** The bytes of output that it had written when the record was stored. */
   outputEnd: z.number().optional(),
+  /** It is a run that has printed without an attached client. Its output is kept whole, and counts toward the disk limit. */
+  keepsOutput: z.boolean().optional(),
   /** The offset in its log of its present init's first byte. Unknown until a restored init has connected. */
   outputBase: z.number().optional(),
   /** Present if it was started for an attached client. `inputEnd`: the length of its input, once the client has ended that. */

@@ -9,6 +9,7 @@ import type { NodeResources } from '../../host/node-resources.js';
 import { ProgramChecks } from '../../host/program-checks.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
+import { OfflineFiles } from '../../supervisor/files/offline-files.js';
 import { missingSupport } from '../../supervisor/host/support.js';
 import { offeredFlags } from '../qemu/cpu-model.js';
 import { PoolDisks } from './pool-disks.js';
@@ -26,10 +27,15 @@ export class VmHost implements DvosHost {
     diagnose: async () => diagnoseDefaultImage(await this.node.pool.imagesFolder()),
     refresh: async () => refreshDefaultImage(await this.node.pool.imagesFolder()),
   };
-  readonly callFiles: DvosHost['callFiles'] = (...request) => this.#disks.call(...request);
+  readonly callFiles: DvosHost['callFiles'] = async (drvmId, method, params, context) => {
+    if (method !== 'process.readOutput') return this.#disks.call(drvmId, method, params, context);
+    this.#offlineFiles ??= new OfflineFiles(this.node.programPath('offline-files.js'));
+    return this.#offlineFiles.call(method, { folder: await this.node.pool.pathOf(drvmId), params }, context);
+  };
   readonly #programChecks = new ProgramChecks(['cc', 'ip', 'nft', ...QEMU_PROGRAMS]);
   readonly #disks: PoolDisks;
   readonly #folder: string;
+  #offlineFiles: OfflineFiles | undefined;
   readonly #slices = new Map<string, VmHostSlice>();
 
   constructor(private readonly node: NodeResources) {

@@ -12,7 +12,7 @@ export const molMethods = (
   Omit<
     DrvmMethods,
     | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task' | 'account'}.${string}`
-    | 'process.authorize'
+    | `process.${'authorize' | 'readOutput' | 'deleteOutput'}`
     | 'pool.usage'
     | 'system.suspend'
   >

@@ -2,18 +2,27 @@
 import { Button, Group, Paper, Stack, Text, Title } from '@mantine/core';
 import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
-import { useQuery } from 'urql';
+import { useState } from 'react';
+import { useMutation, useQuery } from 'urql';
 import type { RunsQuery } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
-import { RunOutputQuery } from '@/graphql/runs';
+import { DeleteRunOutputMutation, RunOutputQuery } from '@/graphql/runs';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Tag } from '@/parts/tag';
 import { useWords } from '@/parts/use-words';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { OutputPanel } from '../output-panel';
 import { OutputText } from '../output-text';
 
 type Run = RunsQuery['runs']['nodes'][number];
+
+interface OutputProps {
+  drvm: string;
+  run: Run;
+  onDeleted: () => void;
+}
 
 /** More takes long to render; the download has all. */
 const SHOWN_CHARACTERS = 256 * 1024;
@@ -33,17 +42,59 @@ export function RunResult({ run: { state, exitCode, signal, reason } }: { run: R
 }
 
 /** A running program's output comes from the DRVM, and any other's from the history. */
-export function RunOutput({ drvm, run }: { drvm: string; run: Run }) {
-  if (run.state === 'running') return <OutputPanel drvm={drvm} pid={run.pid} command={run.command} />;
-  return <SavedOutput key={run.outputBytes} drvm={drvm} run={run} />;
+export function RunOutput(props: OutputProps) {
+  const { drvm, run } = props;
+  if (run.state !== 'running') return <SavedOutput key={`${run.outputBytes} ${run.lostBytes}`} {...props} />;
+  return (
+    <>
+      <OutputPanel drvm={drvm} pid={run.pid} command={run.command} />
+      <OutputActions {...props} />
+    </>
+  );
 }
 
-function SavedOutput({ drvm, run }: { drvm: string; run: Run }) {
+function OutputActions({ drvm, run: { number, state, outputBytes, lostBytes }, onDeleted }: OutputProps) {
+  const t = useTranslations('runs');
+  const mayUse = allows(useDrvmAccess(drvm), 'use');
+  const [, deleteOutput] = useMutation(DeleteRunOutputMutation);
+  const [isDeleting, setDeleting] = useState(false);
+  if (state !== 'running' && lostBytes === outputBytes) return null;
+  return (
+    <Group gap="xs" justify="flex-end">
+      <Button
+        variant="light"
+        component="a"
+        href={`${BASE_PATH}/api/v1/drvms/${drvm}/runs/${number}/output`}
+        download
+        leftSection={<IconDownload size={16} aria-hidden />}
+      >
+        {t('download')}
+      </Button>
+      {mayUse && (
+        <Button variant="default" onClick={() => setDeleting(true)}>
+          {t('deleteOutput')}
+        </Button>
+      )}
+      {isDeleting && (
+        <ConfirmDialog
+          title={t('deleteTitle', { number })}
+          what={t('deleteWhat')}
+          does={t('deleteOutput')}
+          act={() => deleteOutput({ drvm, run: number })}
+          onClose={() => setDeleting(false)}
+          onDone={onDeleted}
+        />
+      )}
+    </Group>
+  );
+}
+
+function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
   const t = useTranslations('runs');
   const tOutput = useTranslations('output');
   const { bytes } = useAmounts();
   const { phrase } = useWords();
-  const { number, command, state, reason, outputBytes, keptBytes } = run;
+  const { number, command, state, reason, outputBytes, lostBytes } = run;
   const [{ data, error }, ask] = useQuery({
     query: RunOutputQuery,
     variables: { drvm, run: number },
@@ -53,7 +104,7 @@ function SavedOutput({ drvm, run }: { drvm: string; run: Run }) {
   const isCutOff = state === 'stopped' || state === 'lost';
   const notes = [
     isCutOff ? t(state === 'stopped' ? 'stoppedNote' : 'lostNote') : reason && phrase(reason),
-    keptBytes < outputBytes && t('partlyKept', { kept: bytes(keptBytes), all: bytes(outputBytes) }),
+    lostBytes > 0 && t('partlyKept', { kept: bytes(outputBytes - lostBytes), all: bytes(outputBytes) }),
     data && data.runOutput.length > SHOWN_CHARACTERS && t('partlyShown'),
   ];
   return (
@@ -63,17 +114,7 @@ function SavedOutput({ drvm, run }: { drvm: string; run: Run }) {
           <Title order={2} fz={18}>
             {title}
           </Title>
-          {data && keptBytes > 0 && (
-            <Button
-              variant="light"
-              component="a"
-              href={`${BASE_PATH}/api/v1/drvms/${drvm}/runs/${number}/output`}
-              download
-              leftSection={<IconDownload size={16} aria-hidden />}
-            >
-              {t('download')}
-            </Button>
-          )}
+          <OutputActions drvm={drvm} run={run} onDeleted={onDeleted} />
         </Group>
         <Text ff="monospace" size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>
           {command}

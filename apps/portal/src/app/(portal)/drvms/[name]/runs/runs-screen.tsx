@@ -29,7 +29,7 @@ export function RunsScreen({ name, id }: { name: string; id: string | null }) {
 
 function Runs({ drvm, name }: { drvm: string; name: string }) {
   const t = useTranslations('runs');
-  const { duration } = useAmounts();
+  const { bytes, duration } = useAmounts();
   const moment = useMoment();
   const { written, choose } = useAddress();
   const [first, setFirst] = useState(PAGE);
@@ -58,10 +58,18 @@ function Runs({ drvm, name }: { drvm: string; name: string }) {
         <Empty title={t('none')} hint={t('noneHint')} />
       ) : (
         <>
-          {chosen && <RunOutput key={chosen.number} drvm={drvm} run={chosen} />}
+          {chosen && <RunOutput key={chosen.number} drvm={drvm} run={chosen} onDeleted={() => refresh()} />}
           <ListTable
             label={t('runs')}
-            heads={[t('number'), t('command'), t('result'), t('started'), t('duration'), t('by')]}
+            heads={[
+              t('number'),
+              t('command'),
+              t('result'),
+              t('started'),
+              t('duration'),
+              t('output'),
+              t('by'),
+            ]}
             hasHover
           >
             {runs.map((run) => (
@@ -94,6 +102,7 @@ function Runs({ drvm, name }: { drvm: string; name: string }) {
                 <td className="numeric">
                   {run.durationMs == null ? t('unknown') : duration(run.durationMs)}
                 </td>
+                <td className="numeric">{bytes(run.outputBytes - run.lostBytes)}</td>
                 <td>{run.startedBy}</td>
               </tr>
             ))}

@@ -1,0 +1,80 @@
+import { ContainerMethods, DrvsError, msg } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import type { Run } from '../../gen/client.js';
+import { isUp } from '../lifecycle/first-use.js';
+import { PoolFiles } from '../processes/pool-files.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import { isUnknownProcess } from './run-state.js';
+
+const READ = 'process.readOutput';
+
+interface Piece {
+  offset: number;
+  bytes: Uint8Array;
+}
+
+/** Reaches the output of runs in a DRVM's storage pool: through its primary, or through an agent while it is not up. */
+@Injectable()
+export class StoredOutput {
+  constructor(
+    private readonly links: AgentLinks,
+    private readonly poolFiles: PoolFiles,
+  ) {}
+
+  /** The first piece is read at once, so that a failure comes before the response. @returns null if the pool has none */
+  async open(drvm: DrvmRow, run: Run, offset: number): Promise<AsyncIterable<Uint8Array> | null> {
+    const first = await this.#read(drvm, run.pid, offset).catch((error: unknown) => {
+      if (isUnknownProcess(error, run.pid)) return null;
+      throw error;
+    });
+    return first?.bytes.length ? this.#piecesFrom(first, drvm, run) : null;
+  }
+
+  async delete(drvm: DrvmRow, { pid, number }: Run): Promise<void> {
+    if (!isUp(drvm))
+      throw new DrvsError(
+        'StateConflict',
+        msg`the output of run ${number} can be deleted only while ${drvm.name} runs`,
+        {
+          hint: msg`Start it first: drvs drvm start ${drvm.name}`,
+        },
+      );
+    await this.links.callContainer(primarySliceOf(drvm).node, drvm.id, 'process.deleteOutput', { pid });
+  }
+
+  async *#piecesFrom(first: Piece, drvm: DrvmRow, { pid, outputBytes }: Run): AsyncGenerator<Uint8Array> {
+    const end = Number(outputBytes);
+    for (let piece = first; piece.bytes.length > 0; ) {
+      yield piece.bytes.subarray(0, Math.max(0, end - piece.offset));
+      const next = piece.offset + piece.bytes.length;
+      if (next >= end) return;
+      piece = await this.#read(drvm, pid, next);
+    }
+  }
+
+  async #read(drvm: DrvmRow, pid: number, offset: number): Promise<Piece> {
+    const params = { pid, offset };
+    const { result, body } = isUp(drvm)
+      ? await this.links.callContainer(primarySliceOf(drvm).node, drvm.id, READ, params)
+      : await this.#readOffline(drvm, params);
+    return { offset: ContainerMethods[READ].result.parse(result).offset, bytes: body };
+  }
+
+  async #readOffline(drvm: DrvmRow, params: object): Promise<{ result: unknown; body: Uint8Array }> {
+    let cause: unknown;
+    for await (const node of this.poolFiles.nodesOf(drvm)) {
+      try {
+        const agent = await this.links.reach(node.id, node.name);
+        return await agent.call('pool.callFiles', { drvmId: drvm.id, dvos: drvm.dvos, method: READ, params });
+      } catch (error) {
+        cause = error;
+      }
+    }
+    throw new DrvsError('StateConflict', msg`no node that reaches the files of ${drvm.name} is up`, {
+      hint: msg`Start it first: drvs drvm start ${drvm.name}`,
+      cause,
+    });
+  }
+}
