@@ -21,7 +21,7 @@ const TAGS = ['user:', 'user:#', 'group:', 'group:#', 'mask:', 'other:'];
 const PERMISSIONS = ['---', '--x', '-w-', '-wx', 'r--', 'r-x', 'rw-', 'rwx'];
 const NO_ID = 0xffff_ffff;
 
-export async function readAcls(calls: FileCalls, file: Inode): Promise<Acls> {
+export async function readAcls(calls: FileCalls, file: Pick<Inode, 'path' | 'stats'>): Promise<Acls> {
   const acls: Acls = {};
   for (const key of file.stats.isDirectory() ? KEYS : (['acl'] as const)) {
     const value = await calls.attribute(file, ACL_ATTRIBUTES[key]).catch(unless('ENOENT', 'ESTALE'));

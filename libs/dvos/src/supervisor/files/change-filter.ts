@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { statfs, utimes } from 'node:fs/promises';
 import type { ArchivePiece, ExportPosition, KnownFiles } from '@drvs/contracts';
-import { type Directory, unless } from './directory.js';
+import type { Directory } from './directory.js';
 
 const NFS_MAGIC = 0x6969;
 /** On a tmpfs, a write through a memory mapping may never update the file's times. */
@@ -82,20 +82,10 @@ export class ChangeFilter {
     this.#position.partial = undefined;
   }
 
-  /** @returns null unless the previous backup has this version of the file */
-  async unchanged(
-    parent: Directory,
-    name: string,
-    path: string,
-  ): Promise<{ stats: BigIntStats; stamp: string } | null> {
-    if (this.#stamps.size === 0) return null;
-    const stats = await parent.stat(name).catch(unless('ESTALE'));
-    if (!stats?.isFile()) return null;
-    const stamp = stampOf(path, stats);
-    if (!this.#stamps.has(stamp)) return null;
-    if (!this.isNfs) return { stats, stamp };
-    const current = await statByOpening(parent, name).catch(unless('ENOENT', 'ESTALE', 'EISDIR', 'ENXIO'));
-    return current && stampOf(path, current) === stamp ? { stats, stamp } : null;
+  /** @returns undefined unless the previous backup has this version of the file */
+  knownStampOf(path: string, stats: BigIntStats): string | undefined {
+    const stamp = this.#stamps.size > 0 ? stampOf(path, stats) : undefined;
+    return stamp !== undefined && this.#stamps.has(stamp) ? stamp : undefined;
   }
 }
 
@@ -103,13 +93,6 @@ export class ChangeFilter {
 function stampOf(path: string, { ino, size, mtimeNs, ctimeNs, mode, uid, gid }: BigIntStats): string {
   const version = `${ino} ${size} ${mtimeNs} ${ctimeNs} ${mode} ${uid} ${gid} ${path}`;
   return hash('sha256', version, 'base64url').slice(0, STAMP_LENGTH);
-}
-
-/** An NFS client caches attributes, which hides another node's writes. Opening the file asks the server. */
-async function statByOpening(parent: Directory, name: string): Promise<BigIntStats> {
-  await using inode = await parent.hold(name);
-  await using file = await inode.open('read');
-  return await file.stat({ bigint: true });
 }
 
 /** In the order of the walk, where a directory's contents precede its next sibling. */

@@ -8,7 +8,7 @@ import { DrvsError, msg } from '@drvs/contracts';
 import { bytesOf, nameOf } from './names.js';
 
 /** Refers to a file without opening it. Node has no constant for it; the value is that of x86 and Arm. */
-const O_PATH = 0o10000000;
+export const O_PATH = 0o10000000;
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
 /** The names of a directory are sorted in memory. */
 const MAX_DIRECTORY_ENTRIES = 500_000;

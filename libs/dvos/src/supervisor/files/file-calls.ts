@@ -12,7 +12,7 @@ const CODES = Object.entries({ ...constants.errno, [PARTLY_WRITTEN]: 131 });
 /** In place of errno: the result continues in another line. */
 const CONTINUES = '-1';
 
-const pathOf = (inode: Inode): string => inode.path.replace('self', String(process.pid));
+const pathOf = (inode: Pick<Inode, 'path'>): string => inode.path.replace('self', String(process.pid));
 const listOf = ({ uid, gid, groups }: HostIds): string => [uid, gid, ...groups].join();
 
 export class FileCalls {
@@ -34,7 +34,7 @@ export class FileCalls {
     });
   }
 
-  attribute(file: Inode, name: string): Promise<Buffer | null> {
+  attribute(file: Pick<Inode, 'path'>, name: string): Promise<Buffer | null> {
     return this.#call('get', file, name).catch(unless('ENODATA', 'ENOTSUP'));
   }
 
@@ -61,7 +61,7 @@ export class FileCalls {
     await this.#call('share', directory, listOf(ids));
   }
 
-  #call(operation: string, file: Inode, ...args: string[]): Promise<Buffer> {
+  #call(operation: string, file: Pick<Inode, 'path'>, ...args: string[]): Promise<Buffer> {
     const id = ++this.#lastId;
     this.#child.stdin.write(`${[id, operation, pathOf(file), ...args].join(' ')}\n`);
     return new Promise((resolve, reject) => {

@@ -19,6 +19,7 @@ import {
 } from '@drvs/contracts';
 import { mapAcls, readAcls } from './archive-acls.js';
 import { archiveGidOf, archiveUidOf, type Owners } from './archive-owners.js';
+import { BatchReader, type OpenedFile } from './batch-reader.js';
 import type { ChangeFilter } from './change-filter.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
@@ -27,6 +28,9 @@ import type { OpenSparse } from './sparse-file.js';
 
 /** Two of them fit into a batch with their names. */
 const PIECE_BYTES = 240 * 1_024;
+/** An incremental export examines this many names at once, and reads the small files among them. */
+const NAMES_AT_ONCE = 128;
+const SMALL_FILE_BYTES = 32 * 1_024;
 const MAX_WARNINGS = 20;
 const NO_BYTES = new Uint8Array(0);
 
@@ -35,6 +39,8 @@ const gone = unless('ENOENT', 'ENOTDIR', 'EINVAL', 'ESTALE');
 
 type Piece = Omit<ArchivePiece, 'length'> & { bytes: Uint8Array };
 type Walk = AsyncGenerator<Piece | typeof NEEDS_KNOWN, void>;
+/** The only piece of a file, if it has no other name before this one. */
+type WholeFile = { piece: Piece; stats: BigIntStats };
 
 export class HomeExport {
   /** What is being read, for error messages. */
@@ -45,6 +51,8 @@ export class HomeExport {
   #warningCount = 0;
   #next: Piece | undefined;
   #homeDevice = 0n;
+  /** Of an incremental export. */
+  #reader: BatchReader | undefined;
 
   readonly #owners: Owners;
 
@@ -101,6 +109,8 @@ export class HomeExport {
     if (!this.filter?.wasSent('')) yield whole({ ...this.#entryOf('', top.inode.stats), mode: 0o755 });
     await using home = await top.enter(HOME, 'read');
     this.#homeDevice = home.inode.stats.dev;
+    await using reader = this.filter && new BatchReader();
+    this.#reader = reader;
     yield* this.#directory(home, HOME);
   }
 
@@ -109,13 +119,16 @@ export class HomeExport {
     if (`/${path}` === capabilitiesOf('linux').uploadFolder) return;
     const unfinished = this.filter?.unfinishedIn(path);
     if (unfinished !== undefined) yield* this.#continueIn(directory, unfinished, `${path}/${unfinished}`);
-    for (const name of await directory.names()) {
+    const names = (await directory.names()).filter((name) => !this.filter?.wasSent(`${path}/${name}`));
+    let ahead: (WholeFile | undefined)[] = [];
+    for (const [at, name] of names.entries()) {
       const child = `${path}/${name}`;
-      if (this.filter?.wasSent(child)) continue;
       while (this.filter?.needsKnown(child)) yield NEEDS_KNOWN;
       this.path = `/${child}`;
-      const unchanged = await this.filter?.unchanged(directory, name, child);
-      if (unchanged) yield this.#unchanged(child, unchanged.stats, unchanged.stamp);
+      if (this.filter && ahead.length === 0)
+        ahead = await this.#readAhead(this.filter, directory, path, names.slice(at, at + NAMES_AT_ONCE));
+      const file = ahead.shift();
+      if (file) yield this.#asLink(file.piece.entry, file.stats) ?? file.piece;
       else yield* this.#entry(directory, name, child);
     }
     if (hasChanged(directory.inode.stats, await directory.inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
@@ -128,11 +141,61 @@ export class HomeExport {
     else this.#warn(path, 'was removed or renamed while it was read');
   }
 
-  #unchanged(path: string, stats: BigIntStats, stamp: string): Piece {
-    const entry = this.#entryOf(path, stats);
-    return (
-      this.#asLink(entry, stats) ?? { ...whole(entry), stamp, isUnchanged: true, inode: this.#inodeOf(stats) }
+  /** One result for each of the first names. It is undefined unless that is an unchanged file or a small one. */
+  async #readAhead(
+    filter: ChangeFilter,
+    parent: Directory,
+    folder: string,
+    next: readonly string[],
+  ): Promise<(WholeFile | undefined)[]> {
+    const names = next.filter((name) => !filter.needsKnown(`${folder}/${name}`));
+    const results: (WholeFile | undefined)[] = [];
+    const toOpen: { at: number; name: string; maxBytes?: number }[] = [];
+    for (const [at, stats] of (await this.#reader!.stat(parent, names)).entries()) {
+      const name = names[at]!;
+      const unchanged = stats?.isFile() ? this.#unchanged(filter, `${folder}/${name}`, stats) : undefined;
+      results.push(filter.isNfs ? undefined : unchanged);
+      // An NFS client caches attributes, which hides another node's writes. Opening the file asks the server.
+      if (unchanged && filter.isNfs) toOpen.push({ at, name });
+      if (!unchanged && stats?.isFile() && stats.size <= SMALL_FILE_BYTES)
+        toOpen.push({ at, name, maxBytes: SMALL_FILE_BYTES });
+    }
+    await this.#reader!.open(parent, toOpen, (opened) =>
+      Promise.all(
+        toOpen.map(async ({ at, name, maxBytes }, nth) => {
+          const [file, path] = [opened[nth], `${folder}/${name}`];
+          if (!file) return;
+          results[at] = maxBytes
+            ? await this.#small(filter, path, file)
+            : this.#unchanged(filter, path, file.stats);
+        }),
+      ),
     );
+    return results;
+  }
+
+  #unchanged(filter: ChangeFilter, path: string, stats: BigIntStats): WholeFile | undefined {
+    const stamp = filter.knownStampOf(path, stats);
+    if (stamp === undefined) return undefined;
+    const entry = this.#entryOf(path, stats);
+    return { piece: { ...whole(entry), stamp, isUnchanged: true, inode: this.#inodeOf(stats) }, stats };
+  }
+
+  async #small(filter: ChangeFilter, path: string, { stats, bytes, fd }: OpenedFile): Promise<WholeFile> {
+    const entry = await this.#entryWithAcls(path, { stats, path: `/proc/self/fd/${fd}` });
+    return { piece: { entry, offset: 0, bytes, ...this.#versionOf(filter, path, stats) }, stats };
+  }
+
+  #versionOf(
+    filter: ChangeFilter,
+    path: string,
+    stats: BigIntStats,
+  ): Pick<Piece, 'stamp' | 'inodeNumber' | 'inode'> {
+    return {
+      stamp: filter.stampBeforeReading(path, stats),
+      inodeNumber: String(stats.ino),
+      inode: this.#inodeOf(stats),
+    };
   }
 
   async *#entry(parent: Directory, name: string, path: string): Walk {
@@ -157,12 +220,7 @@ export class HomeExport {
     if (stats !== inode.stats) Object.assign(entry, this.#entryOf(path, stats));
     const sparse = await this.openSparse?.(file, stats);
     if (sparse) Object.assign(entry, { size: sparse.size, sparseSize: entry.size });
-    const version = this.filter && {
-      stamp: this.filter.stampBeforeReading(path, stats),
-      inodeNumber: String(stats.ino),
-      mapHash: sparse?.mapHash,
-      inode: this.#inodeOf(inode.stats),
-    };
+    const version = this.filter && { ...this.#versionOf(this.filter, path, stats), mapHash: sparse?.mapHash };
     let offset = this.filter?.offsetOf(version!) ?? 0;
     do {
       const length = Math.min(PIECE_BYTES, entry.size - offset);
@@ -185,7 +243,7 @@ export class HomeExport {
     };
   }
 
-  async #entryWithAcls(path: string, inode: Inode): Promise<ArchiveEntry> {
+  async #entryWithAcls(path: string, inode: Pick<Inode, 'path' | 'stats'>): Promise<ArchiveEntry> {
     const owners = this.#owners;
     const acls = owners.calls ? await readAcls(owners.calls, inode) : {};
     return {
