@@ -3,6 +3,7 @@ import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { DrvsError, withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { changedDrvms } from '../../apps/api/src/backups/api/changed-drvms.js';
 import { BackupCatalog } from '../../apps/api/src/backups/repository/backup-catalog.js';
 import { measure } from '../../apps/api/src/monitoring/alerts/measurements.js';
 import type { AgentPeer } from '../support/agent-peer.js';
@@ -386,6 +387,31 @@ describeWith('restic')('A backup', () => {
       expect(transfers).toMatchObject([{ method: 'archive.beginExport' }]);
       expect((await admin.get('/drvms/aula')).body.state).toBe('running');
     });
+  });
+
+  test('of a stopped DRVM lets the schedule skip it, unless it may be stale or the files have changed since', async () => {
+    const id = await create('guest', { dvos: 'vm', memoryMiB: 512 });
+    await succeeds(admin.post('/drvms/guest/stop', {}));
+    const isSkipped = async () => !(await changedDrvms(db)).includes(id);
+    const { id: backup } = await succeeds(admin.post('/backups', { drvm: 'guest', verify: true }));
+    expect(await isSkipped()).toBe(true);
+
+    const { manifest } = await db.backup.findUnique({ where: { id: backup } });
+    const incremental = { volumes: [], round: 0, jobs: 0, readBytes: 0 };
+    await db.backup.update({ where: { id: backup }, data: { manifest: { ...manifest, incremental } } });
+    expect(await isSkipped()).toBe(false);
+    await db.backup.update({ where: { id: backup }, data: { manifest } });
+
+    for (const agent of agents)
+      agent.callFiles = (method) => (method === 'guest.listSnapshots' ? ['monday'] : {});
+    expect((await admin.post('/drvms/guest/snapshots/monday/restore', {})).body).toEqual({ name: 'monday' });
+    for (const agent of agents) agent.callFiles = () => undefined;
+    expect(await isSkipped()).toBe(false);
+
+    // The restore's own backup is of the files that it has replaced.
+    await succeeds(restore(backup));
+    expect(await isSkipped()).toBe(false);
+    await removeAll();
   });
 
   describe('of a DRVM on an image', () => {

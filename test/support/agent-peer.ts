@@ -60,6 +60,8 @@ export class AgentPeer {
   createImage = (_params, _context: RpcContext): unknown => {
     throw new DrvsError('NotFound', 'no image.create here');
   };
+  /** Serves `pool.callFiles`. */
+  callFiles = (_method: string): unknown => undefined;
   /** The archives in its pool, by digest. */
   readonly images = new Map<string, Buffer>();
   readonly #uploads = new Map<string, Buffer[]>();
@@ -320,6 +322,8 @@ export class AgentPeer {
         return { lines: [`${AgentMethods[method].params.parse(raw).what} refreshed`] };
       case 'node.ping':
         return AgentMethods[method].params.parse(raw).targets.map(() => true);
+      case 'pool.callFiles':
+        return this.callFiles(AgentMethods[method].params.parse(raw).method);
       case 'node.shutdown':
         await this.shutdown();
         return {};

@@ -101,7 +101,10 @@ export function withoutAgentTests() {
     expect(await exportedCount('stopped.qcow2')).toBe(3);
     await drvs('guest set lab --firmware bios');
     await drvs('drvm delete-snapshot lab three --yes');
-    expect(await drvs('drvm snapshots lab')).toEqual([{ name: 'four' }]);
+    expect(await drvs('drvm snapshots lab')).toEqual([
+      { name: 'four' },
+      { name: expect.stringMatching(/^before-restore-/) },
+    ]);
     await drvs('drvm restore lab four --yes');
     expect(await show()).toMatchObject({ state: 'stopped' });
   });

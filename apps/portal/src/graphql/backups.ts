@@ -14,6 +14,7 @@ export const BackupsQuery = graphql(`
         jobs
         isScheduled
         keptUntil
+        replacedBy
         isForeign
         state
         damage

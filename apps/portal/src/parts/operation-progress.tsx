@@ -11,6 +11,7 @@ import { toApiError } from './errors';
 import { OperationActions } from './operation-actions';
 import { Refusal } from './refusal';
 import { StateBadge } from './state-badge';
+import { useMoment } from './use-moment';
 import { useWords } from './use-words';
 
 const ENDED = ['succeeded', 'failed', 'cancelled', 'compensated'];
@@ -40,6 +41,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
   const t = useTranslations('operation');
   const { bytes, duration } = useAmounts();
   const { phrase } = useWords();
+  const moment = useMoment();
   const translate = useErrorText();
   const [{ data, error }] = useSubscription({ query: OperationSubscription, variables: { id } });
   const operation = data?.operation;
@@ -52,7 +54,8 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
   }
   const hasEnded = ENDED.includes(operation.state);
   const moved = movedOf(operation.result);
-  const { warnings = [] }: { warnings?: string[] } = JSON.parse(operation.result || 'null') ?? {};
+  const { warnings = [], undo }: { warnings?: string[]; undo?: { keptUntil?: string } } =
+    JSON.parse(operation.result || 'null') ?? {};
   return (
     <Paper
       className="card"
@@ -103,6 +106,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
             })}
           </Alert>
         )}
+        {undo?.keptUntil && <Alert color="teal">{t('undoRestore', { until: moment(undo.keptUntil) })}</Alert>}
         {warnings.map((warning) => (
           <Alert key={warning} color="yellow">
             {phrase(warning)}

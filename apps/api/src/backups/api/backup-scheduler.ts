@@ -14,6 +14,7 @@ import { DEFAULT_SCHEDULE, scheduledSubjects } from '../repository/active-schedu
 import { BackupCatalog, backupViewOf } from '../repository/backup-catalog.js';
 import { lapsedBackups } from '../repository/retention.js';
 import { BackupsService } from './backups.service.js';
+import { changedDrvms } from './changed-drvms.js';
 
 const CHECK_EVERY_MS = 3_000;
 /** Each backup is a restic process on the API host. */
@@ -95,7 +96,7 @@ export class BackupScheduler extends RecurringService {
     let active = started.filter(({ endedAt }) => endedAt === null).length;
     if (started.some(({ kind }) => kind === 'backup.prune')) return active === 0;
     const done = new Set(started.map(({ drvmId, subject }) => drvmId ?? subject));
-    const left = [CONTROL_PLANE, ...(hasDrvms ? await this.#changedDrvms() : [])].filter(
+    const left = [CONTROL_PLANE, ...(hasDrvms ? await changedDrvms(this.database.unrestricted) : [])].filter(
       (subject) => !done.has(subject),
     );
     for (const subject of left)
@@ -103,18 +104,6 @@ export class BackupScheduler extends RecurringService {
     lock.throwIfAborted();
     if (active === 0 && (left.length === 0 || isNextDue)) await this.backups.prune(SCHEDULER, true);
     return false;
-  }
-
-  /** All but those that have stayed stopped since a verified backup that has their image. */
-  async #changedDrvms(): Promise<string[]> {
-    const rows = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
-      SELECT d.id::text FROM drvm d
-      WHERE d.wanted_state = 'running' OR NOT EXISTS (
-        SELECT FROM backup b WHERE b.verified_at IS NOT NULL AND b.damage IS NULL
-          AND (d.image IS NULL OR b.manifest #> '{drvm,image}' IS NOT NULL) AND b.id = (
-          SELECT o.id FROM operation o WHERE o.drvm_id = d.id AND o.kind LIKE 'drvm.%' ORDER BY o.ended_at DESC LIMIT 1))
-      ORDER BY d.id`;
-    return rows.map(({ id }) => id);
   }
 
   /** False when the DRVM is busy or gone. */

@@ -40,9 +40,10 @@ export class GuestDisks {
   ): Promise<ContainerResult<M>> {
     if (drvm.state !== 'stopped') return (await this.primary.call(drvm, method, params)).result;
     refuseUnfinishedRestore(drvm);
-    return PoolDiskMethods[method].result.parse(
-      await this.#callPool(drvm, method, params),
-    ) as ContainerResult<M>;
+    const send = (): Promise<unknown> => this.#callPool(drvm, method, params);
+    const isRestore = (params as { action?: string }).action === 'restore';
+    const result = await (isRestore ? this.poolFiles.changing(drvm.id, send) : send());
+    return PoolDiskMethods[method].result.parse(result) as ContainerResult<M>;
   }
 
   /** The stream fails unless it has the whole file. Reading a disk uses its copy up. */

@@ -152,6 +152,7 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
       </th>
       <td>
         {moment(createdAt)}
+        {backup.replacedBy && <Text size="xs">{t('beforeRestore')}</Text>}
         <Text size="xs" c="dimmed">
           {backup.keptUntil && !isForeign
             ? t('keptUntil', { at: moment(backup.keptUntil) })
