@@ -14,6 +14,7 @@ describeWith('restic')('Backups', () => {
   let stack: Stack;
   let files: object[];
   let backup: string;
+  let pack: string;
   let repository: string;
   const tokenOf = async (tenant: string, role: string) =>
     (await stack.rest('POST', 'tokens', { name: `${tenant}-${role}`, tenant, role })).body.token;
@@ -21,17 +22,20 @@ describeWith('restic')('Backups', () => {
   const isAlerted = async () =>
     (await stack.list('alerts')).some(({ rule, state }) => rule === 'backup-failed' && state === 'firing');
 
-  /** Flips one bit in the largest pack file; a second call flips it back. */
-  async function flipBit() {
+  async function largestPack() {
     const paths = (await readdir(join(repository, 'data'), { recursive: true })).map((name) =>
       join(repository, 'data', name),
     );
     const sizes = await Promise.all(paths.map(async (path) => (await stat(path)).size));
-    const path = paths[sizes.indexOf(Math.max(...sizes))];
-    const bytes = await readFile(path);
+    return paths[sizes.indexOf(Math.max(...sizes))];
+  }
+
+  /** Flips one bit in the data of the first backup; a second call flips it back. */
+  async function flipBit() {
+    const bytes = await readFile(pack);
     bytes[bytes.length >> 1] ^= 1;
-    await chmod(path, 0o600);
-    await writeFile(path, bytes);
+    await chmod(pack, 0o600);
+    await writeFile(pack, bytes);
   }
 
   beforeAll(async () => {
@@ -42,6 +46,7 @@ describeWith('restic')('Backups', () => {
     await putFile(stack, 'aula', '/home/ana/data.bin', randomBytes(2_000_003));
     files = await describeFiles(stack, 'aula');
     backup = (await stack.json(...words('backup create aula'))).id;
+    pack = await largestPack();
   }, SLOW_MS);
   afterAll(() => stack?.stop(), SLOW_MS);
 
