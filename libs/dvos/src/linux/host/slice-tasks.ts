@@ -224,6 +224,7 @@ export class SliceTasks {
       setupHook: isNew ? identityHook(root, slice.sources.programs) : undefined,
       maxOpenFiles: maxOpenFiles(),
       allowsAmx: slice.node.allowsAmx,
+      allowsInstantSpace: slice.node.pool.isConfined(slice.drvmId),
     });
     writeFileSync(join(task.bundle, 'config.json'), JSON.stringify(config), { mode: 0o600 });
     return task;
