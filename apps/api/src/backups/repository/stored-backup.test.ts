@@ -253,7 +253,7 @@ describe('Among the snapshots of a repository', () => {
     expect(unused([first.id])).toEqual(['2']);
     expect(unused([first.id, second.id])).toEqual(['11111111', '2']);
     expect(unused([first.id, second.id], [digest])).toEqual([]);
-    expect(unused([first.id, second.id], [], [snapshotOf({ format: 3 })])).toEqual([]);
+    expect(unused([first.id, second.id], [], [snapshotOf({ format: 99 })])).toEqual([]);
   });
 
   it('unreadable ones cast doubt only on the backups that they may supersede', () => {

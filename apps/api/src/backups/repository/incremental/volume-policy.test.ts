@@ -70,6 +70,6 @@ test('a prune removes only the volumes that no backup can need', () => {
   expect(removable([])).toEqual(['own.0', 'failed.0']);
   expect(removable([DRVM])).toEqual([]);
   expect(removable([], stored(manifest(7, ['own.0'])))).toEqual(['failed.0']);
-  expect(removable([], stored({ ...manifest(7, []), format: 3 }))).toEqual([]);
+  expect(removable([], stored({ ...manifest(7, []), format: 99 }))).toEqual([]);
   expect(removable([], { tags: [`backup:${uuid(3)}`, ...origin(3)] })).toEqual(['failed.0']);
 });
