@@ -1013,6 +1013,18 @@ describe('guests and their programs', () => {
     expect(agent.specs.get(drvm.id).vm).toEqual({ guests: 2, memoryReplicas: 1, shutdownSeconds: 600 });
     expect(agent.specs.get(drvm.id).generation).toBeGreaterThan(before.generation);
   });
+
+  test('a guest without an owner is private until an administrator opens it', async () => {
+    await db.tenant.updateMany({ data: { allowedDvos: ['mol', 'linux', 'vm'] } });
+    await node('n0', ['dvos:vm', 'pool:a']);
+    const { drvm, operation } = await rest('POST', 'drvms', asked({ dvos: 'vm' }));
+    await succeeds(operation);
+    expect(drvm).toMatchObject({ owner: null, isPrivate: true });
+    const colleague = await cluster.token('member', started.tenantId);
+    await expect(rest('GET', 'drvms/lab', undefined, colleague)).rejects.toThrow('there is no DRVM lab');
+    await rest('PUT', 'drvms/lab/owner', { owner: null });
+    expect(await rest('GET', 'drvms/lab', undefined, colleague)).toMatchObject({ isPrivate: false });
+  });
 });
 
 test(
