@@ -46,7 +46,10 @@ export function describeNewcomers(stackOf: () => Stack) {
           'run lab cat /home/ana/key',
           `cp ${local('key')} lab:/home/ana/`,
         ])
-          expect(await as('beto', line)).toMatchObject({ code: 1, stderr: expect.stringMatching(/denied/i) });
+          expect(await as('beto', line)).toMatchObject({
+            code: 1,
+            stderr: expect.stringMatching(/does not permit|Permission denied/),
+          });
       },
       SLOW_MS,
     );
