@@ -96,7 +96,9 @@ test("the file server sets the quota that a node asks for, but only for a DRVM's
   for (const name of ['setquota', 'chattr', 'lsattr'])
     writeFileSync(join(pool, 'bin', name), `#!/bin/sh\necho ${name} "$@" >>${pool}/calls`, { mode: 0o755 });
   async function ask(path) {
-    const node = spawn('roles/drvs/files/drvs-pool-quota', [join(pool, path), '2048', '7'], { cwd });
+    const node = spawn(join(cwd, 'roles/drvs/files/drvs-pool-quota'), [join(pool, path), '2048', '7'], {
+      cwd,
+    });
     const ended = Promise.all([once(node, 'exit'), text(node.stderr)]);
     await eventually('it has asked', async () => readdirSync(join(pool, 'quotas/requests')).length > 0);
     run('env', `PATH=${pool}/bin:${process.env.PATH}`, 'roles/drvs/files/drvs-serve-quotas', pool);
