@@ -36,6 +36,7 @@ export function parkedSliceTests(site: StoredSite) {
   });
 
   test(`its parked slice returns with its node, and the ${isLab ? 'saved job continues' : 'held job runs'} on both`, async () => {
+    expect(stored.drain.parked).toMatchObject([{ drvm: 'parked', node: 'node3', isDone: true }]);
     await untilHolds('the job waits', async () =>
       expect(await member.rest('GET', stored.job)).toMatchObject({
         state: 'PENDING',
