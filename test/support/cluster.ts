@@ -174,7 +174,11 @@ export class TestCluster {
   /** Nothing is left in these tables, nor in what goes with them. */
   async empty(...tables: readonly Table[]): Promise<void> {
     await exclusively(this.database, async (tx) => {
-      for (const table of tables) await (tx[table].deleteMany as (args: object) => Promise<unknown>)({});
+      for (const table of tables) {
+        // The default kind stays as `startApi` has set it.
+        const where = table === 'setting' ? { key: { not: 'site.defaultDvos' } } : {};
+        await (tx[table].deleteMany as (args: object) => Promise<unknown>)({ where });
+      }
     });
   }
 

@@ -135,6 +135,6 @@ const lacksSources = (hosts: ReadonlySet<string>, cause: DrvsError): DrvsError =
     cause.code,
     msg`the build was not allowed to reach ${[...hosts].join(', ')}, and failed: ${cause.texts.message}`,
     {
-      hint: 'Nothing was changed. A supra-administrator allows hosts in the setting environments.sourceHosts.',
+      hint: msg`Nothing was changed. A supra-administrator allows hosts in the setting environments.sourceHosts.`,
     },
   );
