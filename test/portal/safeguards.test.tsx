@@ -1,3 +1,4 @@
+import '../../apps/portal/src/instrumentation-client.js';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Textarea } from '@mantine/core';
 import { act } from '@testing-library/react/pure.js';

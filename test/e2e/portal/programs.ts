@@ -104,6 +104,29 @@ export function programTests() {
     90_000,
   );
 
+  labTest(
+    'keeps typed text after Back and Escape',
+    async () => {
+      const page = await open(member, '/drvms/aula');
+      await page.getByRole('link', { name: 'Files' }).click();
+      await page.getByRole('button', { name: 'New folder' }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('Name').fill('día 1');
+      const keep = page.getByRole('button', { name: 'Keep editing' });
+      for (const leave of [() => page.evaluate('history.back()'), () => page.keyboard.press('Escape')]) {
+        await leave();
+        await keep.waitFor();
+        await keepScreenshot(page, 'unsaved-light-en');
+        await keep.click();
+        await keep.waitFor({ state: 'detached' });
+        expect(page.url()).toContain('/files');
+        expect(await dialog.getByLabel('Name').inputValue()).toBe('día 1');
+      }
+      await dialog.getByRole('button', { name: 'Cancel' }).click();
+    },
+    90_000,
+  );
+
   it('takes files in, shows them, gives them out, and runs a program that came so', async () => {
     const page = await open(member, '/drvms/aula');
     await page.getByRole('link', { name: 'Files' }).click();

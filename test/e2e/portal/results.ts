@@ -65,16 +65,10 @@ export function resultTests() {
 
     await page.getByRole('button', { name: 'View notas.txt' }).click();
     await dialog.getByRole('textbox').fill('mine\n');
-    // An entry of the same document, as after a link within the portal.
-    await page.evaluate("history.pushState(history.state, '', location.href)");
-    for (const leave of [() => page.evaluate('history.back()'), () => page.keyboard.press('Escape')]) {
-      await leave();
-      await page.getByRole('button', { name: 'Keep editing' }).waitFor();
-      await keepScreenshot(page, 'unsaved-light-en');
-      await page.getByRole('button', { name: 'Keep editing' }).click();
-      await page.getByRole('button', { name: 'Keep editing' }).waitFor({ state: 'detached' });
-      expect(await dialog.locator('.cm-line').allTextContents()).toEqual(['mine', '']);
-    }
+    await page.keyboard.press('Escape');
+    await page.getByRole('button', { name: 'Keep editing' }).click();
+    await page.getByRole('button', { name: 'Keep editing' }).waitFor({ state: 'detached' });
+    expect(await dialog.locator('.cm-line').allTextContents()).toEqual(['mine', '']);
     await putFile(stack, 'aula', '/tmp/práctica/notas.txt', 'theirs\r\n');
     await dialog.getByRole('button', { name: 'Save' }).click();
     await dialog.getByText('the file has changed since you opened it').waitFor();

@@ -1,4 +1,5 @@
 import { type DOMAttributes, type SyntheticEvent, useEffect, useEffectEvent, useState } from 'react';
+import { HISTORY_MOVE } from './history-move';
 import { useLeaveWarning } from './use-leave-warning';
 
 type Field = HTMLInputElement | HTMLTextAreaElement;
@@ -39,17 +40,17 @@ export function useUnsavedText(
 
 /** A move in the history cannot be cancelled, so it is hidden from the router, and this page's entry is pushed again. */
 function useBackGuard(isGuarded: () => boolean, onBack: () => void): void {
-  const intercept = useEffectEvent((event: PopStateEvent, state: unknown, address: string) => {
+  const intercept = useEffectEvent((event: Event, state: unknown, address: string) => {
     if (!isGuarded()) return;
-    event.stopImmediatePropagation();
+    event.preventDefault();
     history.pushState(state, '', address);
     onBack();
   });
   // After every render, since the address may change while the dialog is open.
   useEffect(() => {
     const [state, address] = [history.state, location.href];
-    const listener = (event: PopStateEvent) => intercept(event, state, address);
-    addEventListener('popstate', listener, { capture: true });
-    return () => removeEventListener('popstate', listener, { capture: true });
+    const listener = (event: Event) => intercept(event, state, address);
+    addEventListener(HISTORY_MOVE, listener);
+    return () => removeEventListener(HISTORY_MOVE, listener);
   });
 }
