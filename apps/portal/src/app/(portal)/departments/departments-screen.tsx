@@ -40,7 +40,6 @@ type Asked =
   | { about: 'remove-department' | 'dvos'; department: DepartmentFieldsFragment }
   | { about: 'user' };
 
-const REFRESH_MS = 5_000;
 const usersOf = ({ users }: People) => users;
 
 /** Departments with what they may have and what they hold, and the people of each. */
@@ -49,7 +48,7 @@ export function DepartmentsScreen() {
   const tCluster = useTranslations('cluster');
   const { amount } = useAmounts();
   const viewer = useViewer();
-  const quotas = usePolledQuery({ query: QuotasQuery }, REFRESH_MS);
+  const quotas = usePolledQuery({ query: QuotasQuery });
   const users = useAllPages(PeopleQuery, usersOf);
   const { data } = quotas;
   const error = quotas.error ?? users.error;
@@ -165,7 +164,14 @@ export function DepartmentsScreen() {
         <DepartmentDialog department={asked.department} onClose={close} onDone={refresh} />
       )}
       {asked?.about === 'dvos' && (
-        <AllowedDvosDialog department={asked.department} onClose={close} onDone={refresh} />
+        <AllowedDvosDialog
+          department={asked.department}
+          onClose={() => {
+            close();
+            refresh();
+          }}
+          onDone={refresh}
+        />
       )}
       {asked?.about === 'remove-department' && (
         <ConfirmDialog
