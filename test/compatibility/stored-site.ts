@@ -1,10 +1,12 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { beforeAll, expect, test } from '@jest/globals';
+import { beforeAll, expect, jest, test } from '@jest/globals';
 import { isLab } from '../support/lab.js';
 import { ROOT, startStackFrom, untilRunning } from '../support/stack.js';
 import { openRecording, writeRecording } from './recording.js';
 import { IS_RECORDING } from './release.js';
 import { CLI_CONFIGURATION, NODES, ReleaseStack } from './release-stack.js';
+
+jest.setTimeout(240_000);
 
 /** The longest lease. Tokens, deadlines and retention periods in a recording last at least as long. */
 export const RECORDING_LIFETIME_DAYS = 5 * 365;
@@ -64,7 +66,7 @@ export class StoredSite extends ReleaseStack {
   /** Defines the last hook, which stops the release, starts the current code, and waits until these DRVMs run. */
   upgrade(...drvms: string[]): void {
     // biome-ignore lint/suspicious/noFocusedTests: the other tests need the current code
-    if (IS_RECORDING) return void test.only('is recorded', () => this.#record(), 240_000);
+    if (IS_RECORDING) return void test.only('is recorded', () => this.#record());
     beforeAll(async () => {
       if (isLab) {
         await this.drvs('down --data data');

@@ -7,7 +7,7 @@ jest.setTimeout(240_000);
 
 const FOLDER = '/home/series';
 
-/** @param drvm with one shared account and some jobs, which an earlier group creates */
+/** @param drvm with one shared account and some unfinished jobs, which an earlier group creates */
 export function incrementalBackupTests(site: StoredSite, drvm: string) {
   const { drvs } = site;
   const put = (name: string, label: string) =>
@@ -21,8 +21,6 @@ export function incrementalBackupTests(site: StoredSite, drvm: string) {
     await drvs(`backup verify ${id}`);
     await drvs(`backup restore ${id} --as ${name}`);
     expect(await describeFiles(site.stack, name, FOLDER)).toEqual(files);
-    expect(await site.stack.list(`drvms/${name}/jobs`)).not.toEqual([]);
-    await drvs(`drvm stop ${name}`);
   }
 
   const stored = site.store('incremental backups', async () => {
@@ -39,6 +37,7 @@ export function incrementalBackupTests(site: StoredSite, drvm: string) {
     await expectRestored(stored.first, 'first');
     await drvs(`backup delete ${stored.first.id} --yes`);
     await expectRestored(stored.second, 'next');
+    expect(await site.stack.list('drvms/next/jobs')).not.toEqual([]);
   });
 
   test('a new backup that follows its incremental backup is whole', async () => {

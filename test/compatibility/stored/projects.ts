@@ -27,7 +27,11 @@ export function projectTests(site: StoredSite, drvm: string, owner: Member) {
 
   test('its projects keep their members, budgets and hours', async () => {
     expect(stored.projects).toMatchObject([{ name: 'optics' }, { name: 'spent' }]);
-    expect(await projects()).toMatchObject(stored.projects);
+    const current = await projects();
+    expect(current).toMatchObject(stored.projects.map(({ chargedCpuHours: _, ...terms }) => terms));
+    // The owner's jobs of earlier tests were charged to it too.
+    expect(current[0].chargedCpuHours).toBeGreaterThanOrEqual(stored.projects[0].chargedCpuHours);
+    expect(stored.projects[0].chargedCpuHours).toBeGreaterThan(0);
   });
 
   test('its job waits until its project has a budget', async () => {
