@@ -6,7 +6,7 @@ import { matchesGlob } from 'node:path';
 export const isLabOnly = (path) => path.endsWith('.lab.test.ts');
 
 /** @type {(path: string) => boolean} */
-const usesLab = (path) => /\/support\/lab\.js';$/m.test(readFileSync(path, 'utf8'));
+const usesLab = (path) => /\/(support\/lab|stored-site)\.js';$/m.test(readFileSync(path, 'utf8'));
 
 /** @type {(path: string) => string} the groups and helpers of `NAME.test.ts` may be in a folder `NAME` */
 export const folderOf = (path) => `${path.replace(/(\.lab)?\.test\.ts$/, '')}/`;
