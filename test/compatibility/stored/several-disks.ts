@@ -38,11 +38,12 @@ export function severalDiskTests(site: StoredSite) {
   });
 
   test('its guest with three disks has the data of each, and boots', async () => {
+    // The start comes first: it creates the folder `work`, which an export needs and a recording lacks.
+    await drvs('drvm start disks');
+    expect(await pressKeys(site.stack, 'disks')).toEqual({ disk: 1, memory: 0 });
     await drvs('guest export disks --output export.qcow2');
     expect((await exported(2)).subarray(0, DATA.length).equals(DATA)).toBe(true);
     expect((await exported(3)).equals(Buffer.alloc(2 * 2 ** 20))).toBe(true);
-    await drvs('drvm start disks');
-    expect(await pressKeys(site.stack, 'disks')).toEqual({ disk: 1, memory: 0 });
     await drvs('drvm stop disks --force');
   });
 }
