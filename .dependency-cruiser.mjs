@@ -69,7 +69,7 @@ const apiLayers = {
   courses: [],
   interactive: ['gateways', 'ports', 'applications', 'ssh', 'streams'],
   gateway: [],
-  backups: ['api', 'steps', 'control-plane', 'repository'],
+  backups: ['expiry', 'api', 'steps', 'control-plane', 'repository'],
   drvms: [
     'job-queue',
     'job-loans',

@@ -1,5 +1,6 @@
 import { type DynamicModule, Module } from '@nestjs/common';
 import { BackupsModule } from './backups/api/backups.module.js';
+import { ExpiryModule } from './backups/expiry/expiry.module.js';
 import { NodesModule } from './cluster/nodes/nodes.module.js';
 import { CoursesModule } from './courses/courses.module.js';
 import { AgentsModule } from './drvms/agent-channel/agents.module.js';
@@ -123,6 +124,7 @@ export class AppModule {
         GuestsModule,
         RefreshModule,
         BackupsModule,
+        ExpiryModule,
         ImagesModule,
         EnvironmentsModule,
         PoolsModule,

@@ -108,9 +108,11 @@ export class EnrolmentService {
         });
       },
     );
+    const added = noticeFields(defaultWarnings(template.body, site));
     return {
       ...view,
-      ...noticeFields([...(view.noticeTexts ?? []), ...defaultWarnings(template.body, site)]),
+      notices: [...view.notices, ...added.notices],
+      noticeTexts: [...(view.noticeTexts ?? []), ...added.noticeTexts],
     };
   }
 

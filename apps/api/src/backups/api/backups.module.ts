@@ -3,13 +3,8 @@ import { LinksModule } from '../../cluster/agents/links.module.js';
 import { EnvironmentsModule } from '../../drvms/environments/environments.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { GuestsModule } from '../../drvms/guests/guests.module.js';
-import { LeasesModule } from '../../drvms/leases/leases.module.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
-import { DeletionMailer } from '../expiry/deletion-mailer.js';
-import { ExpiredDrvms } from '../expiry/expired-drvms.js';
-import { FinalBackupsController } from '../expiry/final-backups.controller.js';
-import { FinalBackupsService } from '../expiry/final-backups.service.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
 import { BackupExecutor } from '../steps/backup-executor.js';
 import { EnvironmentBackups } from '../steps/environment-backups.js';
@@ -23,30 +18,19 @@ import { SnapshotsController } from './snapshots.controller.js';
 import { SnapshotsService } from './snapshots.service.js';
 
 @Module({
-  imports: [
-    EnvironmentsModule,
-    GuestsModule,
-    DrvmsModule,
-    FilesModule,
-    LeasesModule,
-    LinksModule,
-    OperationsModule,
-  ],
-  controllers: [BackupsController, FinalBackupsController, SnapshotsController],
+  imports: [EnvironmentsModule, GuestsModule, DrvmsModule, FilesModule, LinksModule, OperationsModule],
+  controllers: [BackupsController, SnapshotsController],
   providers: [
     BackupCatalog,
     BackupExecutor,
     BackupsService,
     BackupRepositoryService,
     BackupScheduler,
-    DeletionMailer,
     EnvironmentBackups,
-    ExpiredDrvms,
-    FinalBackupsService,
     ImageBackups,
     RestoreAsNew,
     SnapshotsService,
   ],
-  exports: [BackupsService, BackupRepositoryService, FinalBackupsService, SnapshotsService],
+  exports: [BackupCatalog, BackupsService, BackupRepositoryService, SnapshotsService],
 })
 export class BackupsModule {}

@@ -4,7 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, isUp } from '../state/drvm-view.js';
 import { DrvmCommandsService } from './drvm-commands.service.js';
 import { startLine } from './start-line.js';
 
@@ -130,7 +130,3 @@ export class FirstUse {
     }
   }
 }
-
-/** Also one that should run and has failed: a start would not help, and the call reports why. */
-export const isUp = ({ state, wantedState }: DrvmRow): boolean =>
-  wantedState === 'running' && state !== 'stopped' && state !== 'creating';

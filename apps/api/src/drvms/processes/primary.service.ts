@@ -18,14 +18,14 @@ import { Database } from '../../platform/database/database.js';
 import { accessTo, requireAccess } from '../../platform/grants/drvm-access.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
-import { FirstUse, isUp } from '../lifecycle/first-use.js';
+import { FirstUse } from '../lifecycle/first-use.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, isUp } from '../state/drvm-view.js';
 import { askerFor } from '../state/person.js';
+import { type FileCall, PoolFiles } from '../state/pool-files.js';
 import { Activity } from './activity.js';
 import { BlockRoutes } from './block-routes.js';
 import { FormerUsers } from './former-users.js';
-import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** A call may wait for a guest to boot or to shut down. */
 const GUEST_TIMEOUT_MS = 270_000;

@@ -1,6 +1,6 @@
 import { Module } from '@nestjs/common';
 import { LinksModule } from '../../cluster/agents/links.module.js';
-import { PoolFiles } from '../processes/pool-files.js';
+import { PoolFiles } from '../state/pool-files.js';
 import { RunRecorder } from './run-recorder.js';
 import { RunsController } from './runs.controller.js';
 import { RunsService } from './runs.service.js';

@@ -2,9 +2,8 @@ import { ContainerMethods, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
-import { isUp } from '../lifecycle/first-use.js';
-import { PoolFiles } from '../processes/pool-files.js';
-import type { DrvmRow } from '../state/drvm-view.js';
+import { type DrvmRow, isUp } from '../state/drvm-view.js';
+import { PoolFiles } from '../state/pool-files.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { isUnknownProcess } from './run-state.js';
 

@@ -56,3 +56,7 @@ async function notFound(tx: Transaction, reference: string): Promise<DrvsError> 
     hint: 'Its files are kept. A supra-administrator opens it: `drvs quarantine list`, `drvs recovery status`.',
   });
 }
+
+/** Also one that should run and has failed: a start would not help, and the call reports why. */
+export const isUp = ({ state, wantedState }: DrvmRow): boolean =>
+  wantedState === 'running' && state !== 'stopped' && state !== 'creating';

@@ -8,9 +8,9 @@ import {
 import { Injectable } from '@nestjs/common';
 import { sliceStateOf } from '../../cluster/slices/slice-state.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
-import { FirstUse, isUp } from '../../drvms/lifecycle/first-use.js';
+import { FirstUse } from '../../drvms/lifecycle/first-use.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
-import type { DrvmRow } from '../../drvms/state/drvm-view.js';
+import { type DrvmRow, isUp } from '../../drvms/state/drvm-view.js';
 import { personOf } from '../../drvms/state/person.js';
 import type { DrvmAccess } from '../../gateway/drvm-link.js';
 import type { DrvmFacts, SessionMethod } from '../../gateway/protocol.js';

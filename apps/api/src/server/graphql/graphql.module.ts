@@ -7,6 +7,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type DocumentNode, type ExecutionResult, type GraphQLSchema, validate } from 'graphql';
 import type { WebSocket, WebSocketServer } from 'ws';
 import { BackupsModule } from '../../backups/api/backups.module.js';
+import { ExpiryModule } from '../../backups/expiry/expiry.module.js';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { NodesModule } from '../../cluster/nodes/nodes.module.js';
 import { CoursesModule } from '../../courses/courses.module.js';
@@ -91,6 +92,7 @@ const MAX_COMPILED_FIELDS = 300;
       useFactory: configuration,
     }),
     BackupsModule,
+    ExpiryModule,
     ConsolesModule,
     DrvmsModule,
     EventStreamModule,

@@ -252,6 +252,7 @@ const COUNTERPARTS = {
   settings: { list: 'settings', set: 'setSetting', unset: 'unsetSetting' },
   site: { show: 'site' },
   sharing: { show: 'sharing', setOwner: 'setDrvmOwner', share: 'shareDrvm', unshare: 'unshareDrvm' },
+  finalBackups: { list: 'finalBackups', notices: 'expiryNotices' },
   snapshots: {
     list: 'snapshots',
     create: 'createSnapshot',
@@ -335,6 +336,7 @@ test("GraphQL lacks only byte streams, the operator's metrics, the route of agen
     'fileTree.write',
     'files.read',
     'files.write',
+    'finalBackups.download',
     'guestExports.download',
     'guestExports.prepare',
     'images.import',

@@ -33,7 +33,8 @@
     # Through standard input, because Ansible puts a task's environment on a command line, which every user can read.
     - name: Set the repository
       ansible.builtin.command:
-        argv: [sh, -ac, 'eval "$(cat)"; exec drvs backup repository set "$1"', sh, "{{ drvs_backup_location }}"]
+        argv:
+          [sh, -ac, 'eval "$(cat)"; exec drvs backup repository set "$1"', sh, "{{ drvs_backup_location }}"]
         stdin: |
           {% for name, value in drvs_backup_secrets.items() %}
           {{ name }}={{ value | string | quote }}

@@ -26,9 +26,9 @@ import {
   notFrozen,
   type RunScript,
 } from '../disks/disk-set.js';
-import { emptyHomes } from '../disks/empty-homes.js';
 import { changeSnapshot, listSnapshots, neverBooted } from '../disks/snapshots.js';
 import { diskSizesOf, noSuchGuest, parseGuestRecords } from '../record.js';
+import { emptyHomes } from './empty-homes.js';
 import { jailedCommand, RUN_TIMEOUT_MS, toolsFolder } from './jails.js';
 
 type Method = keyof typeof PoolDiskMethods;

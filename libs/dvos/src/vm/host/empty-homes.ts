@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SOURCES } from '../../supervisor/host/init-program.js';
-import { DISK_FUNCTIONS, type RunScript } from './disk-set.js';
+import { DISK_FUNCTIONS, type RunScript } from '../disks/disk-set.js';
 
 /** Removes people's files from the copy of a guest that has this stem. @returns false if its homes cannot be found or read */
 export async function emptyHomes(run: RunScript, stem: string): Promise<boolean> {

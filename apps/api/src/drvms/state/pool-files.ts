@@ -15,9 +15,9 @@ import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agen
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { Database } from '../../platform/database/database.js';
-import { peopleSettingsOf } from '../state/drvm-people.js';
-import type { DrvmRow } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
+import { peopleSettingsOf } from './drvm-people.js';
+import type { DrvmRow } from './drvm-view.js';
+import { primarySliceOf } from './primary-slice.js';
 
 /** Further nodes of the pool that are tried when the DRVM's own are away. */
 const MAX_OTHER_NODES = 3;
