@@ -49,8 +49,8 @@ int main(int count, char **arguments) {
     char *bytes = mmap(NULL, SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     memset(bytes, 'a', SIZE / 2);
     int faults = syscall(SYS_userfaultfd, 0);
-    struct uffdio_register half = {{(unsigned long)bytes + SIZE / 2, SIZE / 2}, UFFDIO_REGISTER_MODE_MISSING};
-    if (ioctl(faults, UFFDIO_API, &(struct uffdio_api){UFFD_API}) < 0 || ioctl(faults, UFFDIO_REGISTER, &half) < 0) err(1, "userfaultfd");
+    struct uffdio_register half = {.range = {(unsigned long)bytes + SIZE / 2, SIZE / 2}, .mode = UFFDIO_REGISTER_MODE_MISSING};
+    if (ioctl(faults, UFFDIO_API, &(struct uffdio_api){.api = UFFD_API}) < 0 || ioctl(faults, UFFDIO_REGISTER, &half) < 0) err(1, "userfaultfd");
     pthread_t holder;
     pthread_create(&holder, NULL, hold_fault, &faults);
     return write(file, bytes, SIZE) != SIZE;

@@ -9,7 +9,7 @@ import { BASE_PATH } from '@/graphql/addresses';
 import { DeleteRunOutputMutation, RunOutputQuery } from '@/graphql/runs';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
-import { ConfirmDialog } from '@/parts/confirm-dialog';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Tag } from '@/parts/tag';
 import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
