@@ -2,6 +2,7 @@
 import { AppShell, Burger, Button, Group, NavLink, Text } from '@mantine/core';
 import { useDisclosure } from '@mantine/hooks';
 import { IconChevronDown, IconKey, IconLogout, IconUser } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { usePathname, useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
 import { Fragment, type ReactNode } from 'react';
@@ -12,7 +13,6 @@ import Link from '@/parts/link';
 import { Menu, MenuItem, MenuLabel } from '@/parts/menu';
 import { useViewer } from '@/session/session';
 import { AlertBell } from './alert-bell';
-import { ExpiryNotices } from './expiry-notices';
 import { HelpLink } from './help-link';
 import { Kiosk, useKiosk } from './kiosk';
 import { Logo } from './logo';
@@ -23,6 +23,10 @@ import { Shortcuts } from './shortcuts';
 import { SiteNotices, SupportLink } from './site-notices';
 import { ViewAsBanner } from './view-as-banner';
 import { WaitingRequests } from './waiting-requests';
+
+const ExpiryNotices = dynamic(() => import('./expiry-notices').then((loaded) => loaded.ExpiryNotices), {
+  ssr: false,
+});
 
 /** Screens that have no entry of their own stand below that from which they are reached. */
 const BELOW: Readonly<Record<string, string>> = { '/what-if': '/plans' };
