@@ -56,13 +56,19 @@ export const discardHint = (drvm: string): string =>
  */
 export const SUSPEND_REQUEST_FILE = 'suspend-request';
 export const SUSPEND_REPORT_FILE = 'suspend-report.json';
-/** The content of the request: whether a DRVM that cannot be saved whole keeps running, or its unsaved programs end. */
-export type UnsavedPrograms = 'keep' | 'end';
+export const SuspendRequest = z.object({
+  /** Whether a DRVM that cannot be saved whole keeps running, or its unsaved programs end. */
+  unsaved: z.enum(['keep', 'end']),
+  /** The ids of the DRVMs that are saved already, and whose remaining containers only have to stop. */
+  saved: z.array(z.string()),
+});
+export type SuspendRequest = z.infer<typeof SuspendRequest>;
 /** A DRVM that is not saved by then counts as one that cannot be saved. */
 export const SUSPEND_AT_SHUTDOWN_MS = 110_000;
 export const SuspendReport = z.array(
   z.object({
     drvm: z.string(),
+    drvmId: z.string().optional(),
     result: SuspendResult.optional(),
     error: z.string().optional(),
     /** The suspension failed, and the container was not stopped. */

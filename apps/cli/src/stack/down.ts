@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { UnsavedPrograms } from '@drvs/contracts';
+import type { SuspendRequest } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
@@ -37,12 +37,12 @@ export async function stopStack(
   root: string,
   folder: DataFolder,
   report: (text: string) => void,
-  { suspend = true, unsaved = 'keep' }: { suspend?: boolean; unsaved?: UnsavedPrograms } = {},
+  { suspend = true, unsaved = 'keep', saved = [] }: { suspend?: boolean } & Partial<SuspendRequest> = {},
 ): Promise<StackStop> {
   // Read leniently: what runs must be stoppable also when the folder is damaged.
   const stack = await readStack(folder).catch(() => null);
   const agentFolders = suspend ? (stack?.nodes ?? []).map(({ name }) => folder.node(name)) : [];
-  const reportSuspensions = requestSuspension(agentFolders, unsaved, report);
+  const reportSuspensions = requestSuspension(agentFolders, { unsaved, saved }, report);
   const before = readRunFile(folder);
   let ran = false;
   if (isSupervised(before)) {
@@ -57,7 +57,9 @@ export async function stopStack(
       if (part.process && (await endProcess(part.process, 'SIGTERM', LEFTOVER_GRACE_MS)) !== 'gone')
         ran = true;
     }
-  const running = reportSuspensions();
+  const { running, saved: savedNow } = reportSuspensions();
+  if (savedNow.length > 0)
+    return { ...(await stopStack(root, folder, report, { unsaved, saved: [...saved, ...savedNow] })), ran };
   for (const process of running.size > 0 ? [] : markedProcesses(folder.root)) {
     ran = true;
     report(`process ${process.pid} was left over and has been terminated`);

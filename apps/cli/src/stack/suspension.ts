@@ -5,27 +5,35 @@ import {
   SUSPEND_REPORT_FILE,
   SUSPEND_REQUEST_FILE,
   SuspendReport,
-  type UnsavedPrograms,
+  type SuspendRequest,
   valueOr,
 } from '@drvs/contracts';
 import { Failure } from '../failure.js';
 
+/** The DRVMs that still have containers after the agents have stopped. */
+export interface Leftovers {
+  /** Those that could not be saved, by name, each with the cause. */
+  running: Map<string, string>;
+  /** The ids of those whose primary had saved them and stopped before another node asked. */
+  saved: string[];
+}
+
 /**
  * @param agentFolders the data folders of all agents
- * @returns what to call when they have stopped, which returns the DRVMs that keep running, each with the cause
+ * @returns what to call when they have stopped
  */
 export function requestSuspension(
   agentFolders: readonly string[],
-  unsaved: UnsavedPrograms,
+  request: SuspendRequest,
   report: (text: string) => void,
-): () => Map<string, string> {
+): () => Leftovers {
   const folders = agentFolders.filter((folder) => existsSync(folder));
   const clear = (name: string): void => {
     for (const folder of folders) rmSync(join(folder, name), { force: true });
   };
   clear(SUSPEND_REPORT_FILE);
   try {
-    for (const folder of folders) writeFileSync(join(folder, SUSPEND_REQUEST_FILE), unsaved);
+    for (const folder of folders) writeFileSync(join(folder, SUSPEND_REQUEST_FILE), JSON.stringify(request));
   } catch (error) {
     clear(SUSPEND_REQUEST_FILE);
     throw new Failure('StateConflict', `the DRVMs cannot be suspended: ${(error as Error).message}`, {
@@ -34,14 +42,21 @@ export function requestSuspension(
   }
   return () => {
     const reports = folders.flatMap(readReport);
-    const running = new Map(
-      reports.filter(({ keepsRunning }) => keepsRunning).map((each) => [each.drvm, each.error!]),
-    );
-    const stopped = reports.filter(({ drvm }) => !running.has(drvm));
+    const { running, saved } = leftoversOf(reports);
+    const stopped = reports.filter(({ drvm, result }) => result || !running.has(drvm));
     for (const line of new Set([...describeUnsaved(stopped), ...describeSuspensions(stopped)])) report(line);
     clear(SUSPEND_REQUEST_FILE);
     clear(SUSPEND_REPORT_FILE);
-    return running;
+    return { running, saved };
+  };
+}
+
+function leftoversOf(reports: SuspendReport): Leftovers {
+  const isSaved = (id?: string): boolean => reports.some(({ drvmId, result }) => drvmId === id && result);
+  const kept = reports.filter(({ keepsRunning }) => keepsRunning);
+  return {
+    running: new Map(kept.filter(({ drvmId }) => !isSaved(drvmId)).map(({ drvm, error }) => [drvm, error!])),
+    saved: kept.map(({ drvmId }) => drvmId!).filter(isSaved),
   };
 }
 

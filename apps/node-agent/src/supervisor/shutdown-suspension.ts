@@ -1,6 +1,6 @@
 /** `drvs down` asks by a file that the DRVMs be suspended before their containers stop, and reads the outcome from another. */
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   capabilitiesOf,
@@ -9,10 +9,13 @@ import {
   SUSPEND_REPORT_FILE,
   SUSPEND_REQUEST_FILE,
   type SuspendReport,
-  type UnsavedPrograms,
+  SuspendRequest,
   valueOr,
 } from '@drvs/contracts';
 import type { ContainerSupervisor } from './container-supervisor.js';
+
+/** Stands for a request that cannot be read. */
+const CAUTIOUS: SuspendRequest = { unsaved: 'keep', saved: [] };
 
 /** A request that no agent has served must not apply to a later stop of this node alone. */
 export function forgetSuspendRequest(dataFolder: string): void {
@@ -27,10 +30,10 @@ export async function suspendIfRequested(
   dataFolder: string,
   containers: readonly ContainerSupervisor[],
 ): Promise<readonly ContainerSupervisor[]> {
-  const unsaved = valueOr(() => readFileSync(join(dataFolder, SUSPEND_REQUEST_FILE), 'utf8'), null);
-  if (unsaved === null) return containers;
-  const mayEnd = unsaved === ('end' satisfies UnsavedPrograms);
-  const reports = await Promise.all(containers.map((container) => suspend(container, mayEnd)));
+  const path = join(dataFolder, SUSPEND_REQUEST_FILE);
+  if (!existsSync(path)) return containers;
+  const request = valueOr(() => SuspendRequest.parse(JSON.parse(readFileSync(path, 'utf8'))), CAUTIOUS);
+  const reports = await Promise.all(containers.map((container) => suspend(container, request)));
   try {
     // A second run, for containers that the first left behind, has less to say.
     writeFileSync(join(dataFolder, SUSPEND_REPORT_FILE), JSON.stringify(reports.flat()), { flag: 'wx' });
@@ -40,18 +43,22 @@ export async function suspendIfRequested(
   return containers.filter((_, at) => !reports[at]![0]?.keepsRunning);
 }
 
-async function suspend(container: ContainerSupervisor, mayEnd: boolean): Promise<SuspendReport> {
+async function suspend(
+  container: ContainerSupervisor,
+  { unsaved, saved }: SuspendRequest,
+): Promise<SuspendReport> {
   const { spec } = container;
-  if (spec === null || spec.storageOnly) return [];
+  if (spec === null || spec.storageOnly || saved.includes(spec.drvmId)) return [];
   // A kind without suspension keeps its queue, and runs the interrupted jobs again.
   const { suspension } = capabilitiesOf(spec.dvos);
   if (!suspension && container.report().processes === 0) return [];
-  const drvm = spec.drvmName;
+  const { drvmName: drvm, drvmId } = spec;
+  const mayEnd = unsaved === 'end';
   try {
     const params = { timeoutMs: SUSPEND_AT_SHUTDOWN_MS, unlessIdle: true };
     const result = await container.suspend({ ...params, unsaved: mayEnd ? 'end' : undefined });
-    return result === null ? [] : [{ drvm, result }];
+    return result === null ? [] : [{ drvm, drvmId, result }];
   } catch (error) {
-    return [{ drvm, error: DrvsError.from(error).message, keepsRunning: suspension && !mayEnd }];
+    return [{ drvm, drvmId, error: DrvsError.from(error).message, keepsRunning: suspension && !mayEnd }];
   }
 }
