@@ -6,7 +6,8 @@ folder=$1 remedy=$2 existing=$1
 shift 2
 while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
 for other; do
-  [ -e "$other" ] && [ "$(stat -L -c %d "$other")" = "$(stat -L -c %d "$existing")" ] || continue
+  [ -e "$other" ] || continue
+  [ "$(stat -L -c %d "$other")" = "$(stat -L -c %d "$existing")" ] || continue
   echo "$folder of $(uname -n) is on the same file system as $other, and could fill it. $remedy" >&2
   exit 1
 done
