@@ -114,7 +114,7 @@ function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
           <Title order={2} fz={18}>
             {title}
           </Title>
-          <OutputActions drvm={drvm} run={run} onDeleted={onDeleted} />
+          {data && <OutputActions drvm={drvm} run={run} onDeleted={onDeleted} />}
         </Group>
         <Text ff="monospace" size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>
           {command}
