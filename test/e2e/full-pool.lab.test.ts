@@ -44,7 +44,7 @@ describeAsRoot('A small pool without quotas', () => {
 
     async function expectRows() {
       const script = 'seq -f "%0200g" 100000 >rows; sync rows; wc -l <rows; rm rows';
-      expect(await run('other', script)).toMatchObject({ code: 0, stdout: '100000\n' });
+      expect(await run('other', script)).toEqual({ code: 0, stdout: '100000\n', stderr: '' });
     }
 
     beforeAll(async () => {
@@ -59,7 +59,7 @@ describeAsRoot('A small pool without quotas', () => {
         'other --tenant quimica',
       ])
         await stack.json(
-          ...words(`drvm create ${each} --dvos linux --nodes 1 --cpu 1 --memory 512Mi --disk 1Gi`),
+          ...words(`drvm create ${each} --dvos linux --nodes 1 --cpu 0.5 --memory 512Mi --disk 1Gi`),
         );
     });
 
