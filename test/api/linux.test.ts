@@ -10,6 +10,7 @@ import { SilentPrimaries } from '../../apps/api/src/orchestration/failure/silent
 import { UnparkLoop } from '../../apps/api/src/orchestration/plans/unpark-loop.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
+import { labTest } from '../support/lab.js';
 import { testWith } from '../support/requirements.js';
 
 const TEST_MS = 240_000;
@@ -390,7 +391,7 @@ describe('a task that turns out to be pinned during a drain', () => {
     TEST_MS,
   );
 
-  test(
+  labTest(
     'leaves the others in another slice when its own is too small to divide',
     async () => {
       await nodes('n1', 'n2', 'n3');
@@ -563,7 +564,7 @@ describe('on a full cluster', () => {
     TEST_MS,
   );
 
-  test(
+  labTest(
     'a maintenance saves jobs, and stops when a save or a resume fails',
     async () => {
       await fill();
@@ -653,7 +654,7 @@ describe('when the node of the primary is lost', () => {
     TEST_MS,
   );
 
-  test(
+  labTest(
     'another slice takes over without a fence, unless the primary is reachable, old or restoring',
     async () => {
       const [first, second] = await nodes('n1', 'n2');
@@ -732,7 +733,7 @@ describe('when the node of the primary is lost', () => {
     TEST_MS,
   );
 
-  test(
+  labTest(
     'a node that returns before the evacuation rejoins as an ordinary slice',
     async () => {
       const [first, second] = await nodes('n1', 'n2');
@@ -922,7 +923,7 @@ describe('The disk of a linux DRVM', () => {
   );
 });
 
-test(
+labTest(
   'a preview names the tasks that move by pre-copy, and learns from the cluster’s moves',
   async () => {
     await Promise.all([node('a', ['dvos:linux', 'pool:a', 'soft-dirty']), nodes('b', 'c')]);
@@ -937,7 +938,7 @@ test(
   TEST_MS,
 );
 
-test(
+labTest(
   'a DRVM that is slow to list its tasks does not make nodes look down to a drain',
   async () => {
     const [primary] = await nodes('a', 'b');

@@ -9,6 +9,7 @@ import { startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
 import { exclusively } from '../support/exclusive-database.js';
 import { Guests, runningDrvm } from '../support/guests.js';
+import { labTest } from '../support/lab.js';
 import { Machine } from '../support/machine.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
@@ -178,29 +179,32 @@ describe('the maintenance of a list of nodes', () => {
     expect(audit.length).toBeGreaterThanOrEqual(3);
   });
 
-  test('leaves a node drained on which the work failed, begins no other group, and goes on when it is tried again', async () => {
-    const { id } = await maintain({ nodes: ['node1', 'node2'], work: waitUntilEmpty });
-    await awaiting(id, ['node1']);
-    await proceed(id, { failure: 'the new disk does not start' });
-    const failed = await ended(id);
-    expect(failed).toMatchObject({
-      state: 'failed',
-      error: { code: 'StateConflict', message: 'the work on node1 failed: the new disk does not start' },
-    });
-    expect(outcomeOf(failed)).toMatchObject([
-      { node: 'node1', state: 'drained', reason: expect.stringContaining('new disk') },
-      { node: 'node2', state: 'untouched', reason: null },
-    ]);
-    expect(await stateOf('node1')).toBe('drained');
-    expect(await stateOf('node2')).toBe('up');
-    await rest('POST', `operations/${id}/retry`);
-    await awaiting(id, ['node1']);
-    await proceed(id);
-    await awaiting(id, ['node2']);
-    await proceed(id);
-    expect(await ended(id)).toMatchObject({ state: 'succeeded' });
-    for (const name of ['node1', 'node2']) expect(await stateOf(name)).toBe('up');
-  });
+  labTest(
+    'leaves a node drained on which the work failed, begins no other group, and goes on when it is tried again',
+    async () => {
+      const { id } = await maintain({ nodes: ['node1', 'node2'], work: waitUntilEmpty });
+      await awaiting(id, ['node1']);
+      await proceed(id, { failure: 'the new disk does not start' });
+      const failed = await ended(id);
+      expect(failed).toMatchObject({
+        state: 'failed',
+        error: { code: 'StateConflict', message: 'the work on node1 failed: the new disk does not start' },
+      });
+      expect(outcomeOf(failed)).toMatchObject([
+        { node: 'node1', state: 'drained', reason: expect.stringContaining('new disk') },
+        { node: 'node2', state: 'untouched', reason: null },
+      ]);
+      expect(await stateOf('node1')).toBe('drained');
+      expect(await stateOf('node2')).toBe('up');
+      await rest('POST', `operations/${id}/retry`);
+      await awaiting(id, ['node1']);
+      await proceed(id);
+      await awaiting(id, ['node2']);
+      await proceed(id);
+      expect(await ended(id)).toMatchObject({ state: 'succeeded' });
+      for (const name of ['node1', 'node2']) expect(await stateOf(name)).toBe('up');
+    },
+  );
 
   test('leaves a node drained of whose work nobody told in time', async () => {
     const { id } = await maintain({ nodes: ['node1'], work: { kind: 'wait', withinSeconds: 1 } });
@@ -251,7 +255,7 @@ describe('the maintenance of a list of nodes', () => {
     expect(left).toBe(0);
   });
 
-  test('that is cancelled in the middle of a drain ends it and brings back what had moved', async () => {
+  labTest('that is cancelled in the middle of a drain ends it and brings back what had moved', async () => {
     const [a, b] = [await drvm('aula', 0.5, 256, ['node1']), await drvm('banco', 0.5, 256, ['node1'])];
     for (const [id, pid] of [
       [a, 1],
@@ -277,55 +281,62 @@ describe('the maintenance of a list of nodes', () => {
     expect(await stateOf('node1')).toBe('up');
   });
 
-  test('outlives the API: the next process goes on where the first was, and drains nothing twice', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'drvs-maintenance-'));
-    const kept = { secretFile: join(folder, 'secret'), bootstrapFile: join(folder, 'bootstrap.json') };
-    const url = await postgres.createDatabase();
-    const own = new Guests();
-    const running = [await startApi(url, kept)];
-    try {
-      const first = new TestCluster(running[0]!);
-      await first.tenant('physics');
-      const token = await first.token('supra-admin');
-      const peers: AgentPeer[] = [];
-      for (const name of ['node1', 'node2']) peers.push(own.attach(await first.node(name)));
-      await runningDrvm(first, token, {
-        name: 'aula',
-        tenant: 'physics',
-        cpu: 0.5,
-        memoryMiB: 256,
-        nodes: ['node1'],
-      });
-      const { id } = await first.rest<OperationView>(token, 'POST', 'maintenances', { nodes: ['node1'] });
-      const look = (cluster: TestCluster) => () =>
-        cluster
-          .rest<OperationView>(token, 'GET', `operations/${id}`)
-          .then(({ awaits }) => awaits?.includes('node1'));
-      await until('node1 awaited', look(first), WITHIN_MS);
-      for (const peer of peers) peer.disconnect();
-      await running.pop()!.stop();
-      running.push(await startApi(url, kept));
-      for (const peer of peers) {
-        Object.assign(peer, { url: running[0]!.url });
-        await peer.connect();
+  labTest(
+    'outlives the API: the next process goes on where the first was, and drains nothing twice',
+    async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'drvs-maintenance-'));
+      const kept = { secretFile: join(folder, 'secret'), bootstrapFile: join(folder, 'bootstrap.json') };
+      const url = await postgres.createDatabase();
+      const own = new Guests();
+      const running = [await startApi(url, kept)];
+      try {
+        const first = new TestCluster(running[0]!);
+        await first.tenant('physics');
+        const token = await first.token('supra-admin');
+        const peers: AgentPeer[] = [];
+        for (const name of ['node1', 'node2']) peers.push(own.attach(await first.node(name)));
+        await runningDrvm(first, token, {
+          name: 'aula',
+          tenant: 'physics',
+          cpu: 0.5,
+          memoryMiB: 256,
+          nodes: ['node1'],
+        });
+        const { id } = await first.rest<OperationView>(token, 'POST', 'maintenances', { nodes: ['node1'] });
+        const look = (cluster: TestCluster) => () =>
+          cluster
+            .rest<OperationView>(token, 'GET', `operations/${id}`)
+            .then(({ awaits }) => awaits?.includes('node1'));
+        await until('node1 awaited', look(first), WITHIN_MS);
+        for (const peer of peers) peer.disconnect();
+        await running.pop()!.stop();
+        running.push(await startApi(url, kept));
+        for (const peer of peers) {
+          Object.assign(peer, { url: running[0]!.url });
+          await peer.connect();
+        }
+        const second = new TestCluster(running[0]!);
+        await until('node1 awaited still', look(second), WITHIN_MS);
+        await second.rest(token, 'POST', `operations/${id}/continue`, {});
+        const done = await second.rest<OperationView>(
+          token,
+          'GET',
+          `operations/${id}/wait?timeoutSeconds=120`,
+        );
+        expect(done).toMatchObject({ state: 'succeeded', error: null });
+        const plans = await second.database.unrestricted.operation.findMany({
+          where: { kind: 'plan.apply' },
+          orderBy: { createdAt: 'asc' },
+        });
+        expect(plans.map(({ params }) => (params as { kind: string }).kind)).toEqual(['drain', 'restore']);
+        for (const peer of peers) peer.disconnect();
+      } finally {
+        own.stop();
+        for (const one of running) await one.stop();
+        await rm(folder, { recursive: true, force: true });
       }
-      const second = new TestCluster(running[0]!);
-      await until('node1 awaited still', look(second), WITHIN_MS);
-      await second.rest(token, 'POST', `operations/${id}/continue`, {});
-      const done = await second.rest<OperationView>(token, 'GET', `operations/${id}/wait?timeoutSeconds=120`);
-      expect(done).toMatchObject({ state: 'succeeded', error: null });
-      const plans = await second.database.unrestricted.operation.findMany({
-        where: { kind: 'plan.apply' },
-        orderBy: { createdAt: 'asc' },
-      });
-      expect(plans.map(({ params }) => (params as { kind: string }).kind)).toEqual(['drain', 'restore']);
-      for (const peer of peers) peer.disconnect();
-    } finally {
-      own.stop();
-      for (const one of running) await one.stop();
-      await rm(folder, { recursive: true, force: true });
-    }
-  });
+    },
+  );
 
   test('switches a node off and on again by its driver', async () => {
     const machine = await Machine.behind(nodes[0]!);

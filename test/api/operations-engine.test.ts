@@ -10,6 +10,7 @@ import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { ApiProcess, buildAll } from '../support/api-process.js';
 import { TestCluster, until } from '../support/cluster.js';
+import { labDescribe } from '../support/lab.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
 const PATIENT_MS = 120_000;
@@ -398,7 +399,7 @@ const HOLDS = `
   CREATE TRIGGER hold_step BEFORE UPDATE ON operation_step FOR EACH ROW
     WHEN (NEW.state = 'running') EXECUTE FUNCTION hold_step()`;
 
-describe('after kill -9', () => {
+labDescribe('after kill -9', () => {
   let folder: string;
   let child: ApiProcess;
   let ledger: pg.Client;

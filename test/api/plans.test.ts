@@ -14,6 +14,7 @@ import type { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient } from '../support/api.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
 import { Guests, runningDrvm } from '../support/guests.js';
+import { labTest } from '../support/lab.js';
 
 jest.setTimeout(240_000);
 
@@ -184,34 +185,37 @@ describe('a balance', () => {
     expect(guests.moves).toEqual([]);
   });
 
-  test('outlasts the loop device and the veth of a job, but not a change of what its node has', async () => {
-    const agent = nodes[2]!;
-    const inventory = agent.inventory();
-    const link = { mac: null, speedMbps: null, state: 'up' };
-    const disk = { kind: 'block', path: null, sizeBytes: 2 ** 30 };
-    const applyAfter = async (change) => {
-      const made = await plan({ kind: 'drain', node: 'node3' });
-      agent.emit('inventory', Object.assign(inventory, change));
-      const where = { id: agent.nodeId, inventory: { equals: inventory } };
-      await until('the report is stored', () => database.unrestricted.node.findFirst({ where }));
-      return carriedOut(made);
-    };
-    expect(
-      await applyAfter({
-        interfaces: [...inventory.interfaces, { ...link, name: 'veth1', addresses: ['fe80::1/64'] }],
-        devices: [{ ...disk, id: 'block:loop0', name: 'loop0', traits: ['virtual'] }],
-      }),
-    ).toMatchObject({ state: 'succeeded' });
-    for (const change of [
-      { interfaces: [{ ...link, name: 'eth0', addresses: ['198.51.100.1/24'] }] },
-      { devices: [{ ...disk, id: 'block:sdb', name: 'sdb', traits: [] }] },
-      { traits: ['fast'] },
-      { offered: { ...agent.offered, cpuMilli: 2_000 } },
-    ])
-      await expect(applyAfter(change)).rejects.toThrow('node3 has changed');
-  });
+  labTest(
+    'outlasts the loop device and the veth of a job, but not a change of what its node has',
+    async () => {
+      const agent = nodes[2]!;
+      const inventory = agent.inventory();
+      const link = { mac: null, speedMbps: null, state: 'up' };
+      const disk = { kind: 'block', path: null, sizeBytes: 2 ** 30 };
+      const applyAfter = async (change) => {
+        const made = await plan({ kind: 'drain', node: 'node3' });
+        agent.emit('inventory', Object.assign(inventory, change));
+        const where = { id: agent.nodeId, inventory: { equals: inventory } };
+        await until('the report is stored', () => database.unrestricted.node.findFirst({ where }));
+        return carriedOut(made);
+      };
+      expect(
+        await applyAfter({
+          interfaces: [...inventory.interfaces, { ...link, name: 'veth1', addresses: ['fe80::1/64'] }],
+          devices: [{ ...disk, id: 'block:loop0', name: 'loop0', traits: ['virtual'] }],
+        }),
+      ).toMatchObject({ state: 'succeeded' });
+      for (const change of [
+        { interfaces: [{ ...link, name: 'eth0', addresses: ['198.51.100.1/24'] }] },
+        { devices: [{ ...disk, id: 'block:sdb', name: 'sdb', traits: [] }] },
+        { traits: ['fast'] },
+        { offered: { ...agent.offered, cpuMilli: 2_000 } },
+      ])
+        await expect(applyAfter(change)).rejects.toThrow('node3 has changed');
+    },
+  );
 
-  test('says so when a DRVM does not answer, and plans for the others', async () => {
+  labTest('says so when a DRVM does not answer, and plans for the others', async () => {
     const id = await drvm('fisica', 3, 1536, ['node1', 'node2', 'node3']);
     guests.run(id, 1, 'node1');
     guests.run(id, 2, 'node1');
@@ -362,7 +366,7 @@ describe('a node that is drained', () => {
     });
   });
 
-  test('is left empty by a slice that goes in parts', async () => {
+  labTest('is left empty by a slice that goes in parts', async () => {
     await drvm('grande', 3, 1000, ['node2']);
     await drvm('media', 4, 1000, ['node1', 'node3']);
     const done = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
@@ -371,38 +375,41 @@ describe('a node that is drained', () => {
     await ledgerAddsUp();
   });
 
-  test('that cannot be emptied tells what keeps each DRVM and what to change, and goes on when that is changed', async () => {
-    const small = await drvm('chica', 0.5, 256, ['node2']);
-    const large = await drvm('grande', 3, 3000, ['node2']);
-    await drvm('llena', 3, 3000, ['node1']);
-    const blocker = await drvm('ocupa', 3, 3000, ['node3']);
-    const made = await plan({ kind: 'drain', node: 'node2' });
-    expect(made.rejected).toEqual([
-      expect.objectContaining({
-        what: 'grande@node2',
-        rule: 'no-room',
-        when: 'not-now',
-        reason: expect.stringContaining('no-room on 2 nodes'),
-        advice: expect.stringContaining('drvm resize'),
-      }),
-    ]);
-    const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
-    const done = await ended(id);
-    expect(done).toMatchObject({ state: 'failed', error: { code: 'NodeNotEmpty' } });
-    expect(outcomeOf(done).stays.map(({ what }) => what)).toEqual(['grande@node2']);
-    expect(Object.keys((await given()).chica!)).not.toContain('node2');
-    expect(await given()).toMatchObject({ grande: { node2: 3 } });
-    expect(await stateOf('node2')).toBe('draining');
-    await ledgerAddsUp();
-    await remove(blocker);
-    const on = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
-    expect(outcomeOf(on)).toMatchObject({ stays: [], slices: [{ drvm: 'grande', to: 'node3' }] });
-    await until('it is drained', async () => (await stateOf('node2')) === 'drained');
-    // Both come back, also what left at the first attempt.
-    await ended((await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' })).id);
-    expect(await given()).toMatchObject({ chica: { node2: 0.5 }, grande: { node2: 3 } });
-    expect([small, large].every((drvmId) => nodes[1]!.containers.has(drvmId))).toBe(true);
-  });
+  labTest(
+    'that cannot be emptied tells what keeps each DRVM and what to change, and goes on when that is changed',
+    async () => {
+      const small = await drvm('chica', 0.5, 256, ['node2']);
+      const large = await drvm('grande', 3, 3000, ['node2']);
+      await drvm('llena', 3, 3000, ['node1']);
+      const blocker = await drvm('ocupa', 3, 3000, ['node3']);
+      const made = await plan({ kind: 'drain', node: 'node2' });
+      expect(made.rejected).toEqual([
+        expect.objectContaining({
+          what: 'grande@node2',
+          rule: 'no-room',
+          when: 'not-now',
+          reason: expect.stringContaining('no-room on 2 nodes'),
+          advice: expect.stringContaining('drvm resize'),
+        }),
+      ]);
+      const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
+      const done = await ended(id);
+      expect(done).toMatchObject({ state: 'failed', error: { code: 'NodeNotEmpty' } });
+      expect(outcomeOf(done).stays.map(({ what }) => what)).toEqual(['grande@node2']);
+      expect(Object.keys((await given()).chica!)).not.toContain('node2');
+      expect(await given()).toMatchObject({ grande: { node2: 3 } });
+      expect(await stateOf('node2')).toBe('draining');
+      await ledgerAddsUp();
+      await remove(blocker);
+      const on = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
+      expect(outcomeOf(on)).toMatchObject({ stays: [], slices: [{ drvm: 'grande', to: 'node3' }] });
+      await until('it is drained', async () => (await stateOf('node2')) === 'drained');
+      // Both come back, also what left at the first attempt.
+      await ended((await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' })).id);
+      expect(await given()).toMatchObject({ chica: { node2: 0.5 }, grande: { node2: 3 } });
+      expect([small, large].every((drvmId) => nodes[1]!.containers.has(drvmId))).toBe(true);
+    },
+  );
 
   test('is removed for good once it is empty, and not before', async () => {
     const id = await drvm('aula', 1, 512, ['node2']);
@@ -465,29 +472,32 @@ describe('carrying a plan out', () => {
     await ledgerAddsUp();
   });
 
-  test('goes on where one DRVM cannot move, fails at the end with the reason, and can be tried again', async () => {
-    const [a, b] = [await drvm('aula', 0.5, 256, ['node2']), await drvm('banco', 0.5, 256, ['node2'])];
-    guests.run(a, 1, 'node2');
-    guests.run(b, 2, 'node2');
-    guests.beforeMove = (id) => {
-      if (id === a) throw new DrvsError('MigrationFailed', 'no memory left there');
-    };
-    const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
-    const done = await ended(id);
-    expect(done).toMatchObject({ state: 'failed', error: { code: 'MigrationFailed' } });
-    expect(outcomeOf(done)).toMatchObject({
-      slices: [{ drvm: 'banco' }],
-      notDone: [{ reason: expect.stringContaining('no memory left there') }],
-    });
-    expect(guests.places(a)).toEqual({ 1: 'node2' });
-    expect(await given()).toMatchObject({ aula: { node2: 0.5 } });
-    await ledgerAddsUp();
-    guests.beforeMove = () => undefined;
-    await rest('POST', `operations/${id}/retry`);
-    expect(await ended(id)).toMatchObject({ state: 'succeeded' });
-    expect(Object.keys((await given()).aula!)).not.toContain('node2');
-    await ledgerAddsUp();
-  });
+  labTest(
+    'goes on where one DRVM cannot move, fails at the end with the reason, and can be tried again',
+    async () => {
+      const [a, b] = [await drvm('aula', 0.5, 256, ['node2']), await drvm('banco', 0.5, 256, ['node2'])];
+      guests.run(a, 1, 'node2');
+      guests.run(b, 2, 'node2');
+      guests.beforeMove = (id) => {
+        if (id === a) throw new DrvsError('MigrationFailed', 'no memory left there');
+      };
+      const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
+      const done = await ended(id);
+      expect(done).toMatchObject({ state: 'failed', error: { code: 'MigrationFailed' } });
+      expect(outcomeOf(done)).toMatchObject({
+        slices: [{ drvm: 'banco' }],
+        notDone: [{ reason: expect.stringContaining('no memory left there') }],
+      });
+      expect(guests.places(a)).toEqual({ 1: 'node2' });
+      expect(await given()).toMatchObject({ aula: { node2: 0.5 } });
+      await ledgerAddsUp();
+      guests.beforeMove = () => undefined;
+      await rest('POST', `operations/${id}/retry`);
+      expect(await ended(id)).toMatchObject({ state: 'succeeded' });
+      expect(Object.keys((await given()).aula!)).not.toContain('node2');
+      await ledgerAddsUp();
+    },
+  );
 
   test('goes on after a crash where it was: what had moved or grown does not do so twice', async () => {
     await drvm('fisica', 3, 1536, ['node1', 'node2', 'node3']);
@@ -561,140 +571,162 @@ describe('carrying a plan out', () => {
     await ledgerAddsUp();
   });
 
-  test('is cancelled at each step: what is done stays done and valid, and the rest is said not to be', async () => {
-    const ids: string[] = [];
-    for (const name of ['a1', 'a2', 'a3']) ids.push(await drvm(name, 0.5, 256, ['node2']));
-    for (const [n, id] of ids.entries()) guests.run(id, n + 1, 'node2');
-    for (let at = 1; at <= 3; at++) {
-      let release = (): void => undefined;
-      const held = new Promise<void>((resolve) => {
-        release = resolve;
-      });
-      let begun = 0;
-      guests.beforeMove = () => {
-        begun++;
-        return begun >= at ? held : undefined;
-      };
-      const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
-      await until('the move has begun', () => begun >= at);
-      const moving = (await rest<OperationView>('GET', `operations/${id}`)).steps
-        .filter(({ state }) => state === 'running')
-        .map(({ name }) => name);
-      const cancelledAt = Date.now();
-      await rest('POST', `operations/${id}/cancel`);
-      release();
-      const done = await ended(id);
-      const states = new Set(done.steps.map(({ state }) => state));
-      if (done.state === 'cancelled') {
-        expect(states.has('running')).toBe(false);
-        const { slices, notDone } = outcomeOf(done);
-        expect(slices.length + notDone.length).toBe(3);
-        for (const { step, reason } of notDone) {
-          const { startedAt, endedAt } = done.steps.find(({ name }) => name === step)!;
-          expect(reason).toBe(startedAt === null ? 'it was not started' : 'It was cancelled');
-          // A move that was in progress is rolled back only if a slow machine has made it outlast its grace period.
-          if (moving.includes(step))
-            expect(Date.parse(endedAt!)).toBeGreaterThanOrEqual(cancelledAt + CANCEL_GRACE_MS);
+  labTest(
+    'is cancelled at each step: what is done stays done and valid, and the rest is said not to be',
+    async () => {
+      const ids: string[] = [];
+      for (const name of ['a1', 'a2', 'a3']) ids.push(await drvm(name, 0.5, 256, ['node2']));
+      for (const [n, id] of ids.entries()) guests.run(id, n + 1, 'node2');
+      for (let at = 1; at <= 3; at++) {
+        let release = (): void => undefined;
+        const held = new Promise<void>((resolve) => {
+          release = resolve;
+        });
+        let begun = 0;
+        guests.beforeMove = () => {
+          begun++;
+          return begun >= at ? held : undefined;
+        };
+        const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
+        await until('the move has begun', () => begun >= at);
+        const moving = (await rest<OperationView>('GET', `operations/${id}`)).steps
+          .filter(({ state }) => state === 'running')
+          .map(({ name }) => name);
+        const cancelledAt = Date.now();
+        await rest('POST', `operations/${id}/cancel`);
+        release();
+        const done = await ended(id);
+        const states = new Set(done.steps.map(({ state }) => state));
+        if (done.state === 'cancelled') {
+          expect(states.has('running')).toBe(false);
+          const { slices, notDone } = outcomeOf(done);
+          expect(slices.length + notDone.length).toBe(3);
+          for (const { step, reason } of notDone) {
+            const { startedAt, endedAt } = done.steps.find(({ name }) => name === step)!;
+            expect(reason).toBe(startedAt === null ? 'it was not started' : 'It was cancelled');
+            // A move that was in progress is rolled back only if a slow machine has made it outlast its grace period.
+            if (moving.includes(step))
+              expect(Date.parse(endedAt!)).toBeGreaterThanOrEqual(cancelledAt + CANCEL_GRACE_MS);
+          }
+        } else expect(done.state).toBe('succeeded');
+        await ledgerAddsUp();
+        const all = await given();
+        expect(Object.values(all).map((on) => Object.values(on).reduce((x, y) => x + y, 0))).toEqual([
+          0.5, 0.5, 0.5,
+        ]);
+        for (const [n, drvmId] of ids.entries()) {
+          expect(Object.values(guests.places(drvmId))).toEqual(Object.keys(all[`a${n + 1}`]!));
         }
-      } else expect(done.state).toBe('succeeded');
-      await ledgerAddsUp();
-      const all = await given();
-      expect(Object.values(all).map((on) => Object.values(on).reduce((x, y) => x + y, 0))).toEqual([
-        0.5, 0.5, 0.5,
-      ]);
-      for (const [n, drvmId] of ids.entries()) {
-        expect(Object.values(guests.places(drvmId))).toEqual(Object.keys(all[`a${n + 1}`]!));
+        guests.beforeMove = () => undefined;
+        const back = await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' });
+        expect(await ended(back.id)).toMatchObject({ state: 'succeeded' });
+        expect(Object.values(await given())).toEqual([{ node2: 0.5 }, { node2: 0.5 }, { node2: 0.5 }]);
       }
-      guests.beforeMove = () => undefined;
+    },
+    240_000,
+  );
+
+  labTest(
+    'is cancelled while a step waits for who never answers: that is given back, and told',
+    async () => {
+      const id = await drvm('a1', 0.5, 256, ['node2']);
+      guests.run(id, 1, 'node2');
+      let reach = (): void => undefined;
+      const reached = new Promise<void>((resolve) => {
+        reach = resolve;
+      });
+      const never = new Promise<void>(() => undefined);
+      for (const node of nodes) {
+        node.before = (method) => {
+          if (method !== 'drvm.prepare') return;
+          reach();
+          return never;
+        };
+      }
+      const { id: operation } = await rest<OperationView>('POST', 'nodes/node2/drain');
+      await reached;
+      await rest('POST', `operations/${operation}/cancel`);
+      const done = await ended(operation);
+      expect(done.state).toBe('cancelled');
+      expect(outcomeOf(done).notDone).toMatchObject([{ reason: 'It was cancelled' }]);
+      const { items } = await rest<{ items: { text: string }[] }>('GET', `operations/${operation}/logs`);
+      expect(items.map(({ text }) => text)).toContain(
+        'cancellation requested: stopping the steps in progress',
+      );
+      await ledgerAddsUp();
+      expect(await given()).toEqual({ a1: { node2: 0.5 } });
+      expect(guests.places(id)).toEqual({ 1: 'node2' });
+      // The agents answer again: the next plan does what this one could not.
+      for (const node of nodes) node.before = () => undefined;
+      expect(await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id)).toMatchObject({
+        state: 'succeeded',
+      });
+      expect(Object.keys((await given()).a1!)).not.toContain('node2');
+    },
+    120_000,
+  );
+
+  labTest(
+    'is cancelled when a move can no longer be rolled back: it counts as done, and a restore brings it back',
+    async () => {
+      const id = await drvm('a1', 0.5, 256, ['node2']);
+      guests.run(id, 1, 'node2');
+      let deletions = 0;
+      // The first outlasts the grace period; the second finishes the move.
+      nodes[1]!.before = (method) => {
+        if (method === 'drvm.delete' && ++deletions === 1) return new Promise<void>(() => undefined);
+      };
+      const { id: operation } = await rest<OperationView>('POST', 'nodes/node2/drain');
+      await until('the former slice is being deleted', () => deletions > 0);
+      await rest('POST', `operations/${operation}/cancel`);
+      expect(outcomeOf(await ended(operation))).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
       const back = await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' });
       expect(await ended(back.id)).toMatchObject({ state: 'succeeded' });
-      expect(Object.values(await given())).toEqual([{ node2: 0.5 }, { node2: 0.5 }, { node2: 0.5 }]);
-    }
-  }, 240_000);
+      expect(await given()).toEqual({ a1: { node2: 0.5 } });
+    },
+    120_000,
+  );
 
-  test('is cancelled while a step waits for who never answers: that is given back, and told', async () => {
-    const id = await drvm('a1', 0.5, 256, ['node2']);
-    guests.run(id, 1, 'node2');
-    let reach = (): void => undefined;
-    const reached = new Promise<void>((resolve) => {
-      reach = resolve;
-    });
-    const never = new Promise<void>(() => undefined);
-    for (const node of nodes) {
-      node.before = (method) => {
-        if (method !== 'drvm.prepare') return;
-        reach();
-        return never;
+  labTest(
+    'fails when a move can no longer be rolled back: it is finished, and counts as done',
+    async () => {
+      await drvm('a1', 0.5, 256, ['node2']);
+      let deletions = 0;
+      nodes[1]!.before = (method) => {
+        if (method === 'drvm.delete' && ++deletions === 1) throw new DrvsError('StateConflict', 'not now');
       };
-    }
-    const { id: operation } = await rest<OperationView>('POST', 'nodes/node2/drain');
-    await reached;
-    await rest('POST', `operations/${operation}/cancel`);
-    const done = await ended(operation);
-    expect(done.state).toBe('cancelled');
-    expect(outcomeOf(done).notDone).toMatchObject([{ reason: 'It was cancelled' }]);
-    const { items } = await rest<{ items: { text: string }[] }>('GET', `operations/${operation}/logs`);
-    expect(items.map(({ text }) => text)).toContain('cancellation requested: stopping the steps in progress');
-    await ledgerAddsUp();
-    expect(await given()).toEqual({ a1: { node2: 0.5 } });
-    expect(guests.places(id)).toEqual({ 1: 'node2' });
-    // The agents answer again: the next plan does what this one could not.
-    for (const node of nodes) node.before = () => undefined;
-    expect(await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id)).toMatchObject({
-      state: 'succeeded',
-    });
-    expect(Object.keys((await given()).a1!)).not.toContain('node2');
-  }, 120_000);
+      const done = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
+      expect(done.state).toBe('succeeded');
+      // A heartbeat that still lists the container may cause one more.
+      expect(deletions).toBeGreaterThanOrEqual(2);
+      expect(outcomeOf(done)).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
+    },
+    120_000,
+  );
 
-  test('is cancelled when a move can no longer be rolled back: it counts as done, and a restore brings it back', async () => {
-    const id = await drvm('a1', 0.5, 256, ['node2']);
-    guests.run(id, 1, 'node2');
-    let deletions = 0;
-    // The first outlasts the grace period; the second finishes the move.
-    nodes[1]!.before = (method) => {
-      if (method === 'drvm.delete' && ++deletions === 1) return new Promise<void>(() => undefined);
-    };
-    const { id: operation } = await rest<OperationView>('POST', 'nodes/node2/drain');
-    await until('the former slice is being deleted', () => deletions > 0);
-    await rest('POST', `operations/${operation}/cancel`);
-    expect(outcomeOf(await ended(operation))).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
-    const back = await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' });
-    expect(await ended(back.id)).toMatchObject({ state: 'succeeded' });
-    expect(await given()).toEqual({ a1: { node2: 0.5 } });
-  }, 120_000);
+  labTest(
+    'that leaves a busy DRVM away lets the next restore bring it back',
+    async () => {
+      await drvm('a1', 0.5, 256, ['node2']);
+      await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
+      const restore = async () =>
+        outcomeOf(
+          await ended((await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' })).id),
+        );
+      for (const node of nodes) {
+        node.before = (method) => {
+          if (method === 'container.call') throw new DrvsError('ContainerUnreachable', 'it is silent');
+        };
+      }
+      expect((await restore()).stays[0]).toMatchObject({ what: expect.stringMatching(/^a1@/), rule: 'busy' });
+      for (const node of nodes) node.before = () => undefined;
+      await restore();
+      expect(await given()).toEqual({ a1: { node2: 0.5 } });
+    },
+    120_000,
+  );
 
-  test('fails when a move can no longer be rolled back: it is finished, and counts as done', async () => {
-    await drvm('a1', 0.5, 256, ['node2']);
-    let deletions = 0;
-    nodes[1]!.before = (method) => {
-      if (method === 'drvm.delete' && ++deletions === 1) throw new DrvsError('StateConflict', 'not now');
-    };
-    const done = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
-    expect(done.state).toBe('succeeded');
-    // A heartbeat that still lists the container may cause one more.
-    expect(deletions).toBeGreaterThanOrEqual(2);
-    expect(outcomeOf(done)).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
-  }, 120_000);
-
-  test('that leaves a busy DRVM away lets the next restore bring it back', async () => {
-    await drvm('a1', 0.5, 256, ['node2']);
-    await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
-    const restore = async () =>
-      outcomeOf(
-        await ended((await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' })).id),
-      );
-    for (const node of nodes) {
-      node.before = (method) => {
-        if (method === 'container.call') throw new DrvsError('ContainerUnreachable', 'it is silent');
-      };
-    }
-    expect((await restore()).stays[0]).toMatchObject({ what: expect.stringMatching(/^a1@/), rule: 'busy' });
-    for (const node of nodes) node.before = () => undefined;
-    await restore();
-    expect(await given()).toEqual({ a1: { node2: 0.5 } });
-  }, 120_000);
-
-  test('is taken back by a plan of its own, as far as the cluster lets it', async () => {
+  labTest('is taken back by a plan of its own, as far as the cluster lets it', async () => {
     const [a, b] = [await drvm('aula', 0.5, 256, ['node2']), await drvm('banco', 0.5, 256, ['node2'])];
     guests.run(a, 1, 'node2');
     const before = await given();

@@ -21,6 +21,7 @@ import { LedgerSession } from '../../apps/api/src/platform/jobs/ledger-session.j
 import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, type ApiResponse, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
+import { labTest } from '../support/lab.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
 let postgres: TestPostgres;
@@ -268,7 +269,7 @@ describe('a running DRVM', () => {
     await ledgerAddsUp();
   });
 
-  test('starts its new container once, although announcing it times out at first', async () => {
+  labTest('starts its new container once, although announcing it times out at first', async () => {
     const [, , three] = await nodes('node1', 'node2', 'node3');
     await create();
     let updates = 0;
@@ -314,7 +315,7 @@ describe('a running DRVM', () => {
     },
   );
 
-  test('is created although a newer spec overtakes its start', async () => {
+  labTest('is created although a newer spec overtakes its start', async () => {
     const [one] = await nodes('node1', 'node2');
     one.before = async (method, id) => {
       if (method !== 'drvm.start') return;
@@ -478,7 +479,7 @@ describe('a resize that fails or is cancelled', () => {
     await ledgerAddsUp();
   });
 
-  test('gives everything back when it is cancelled at each of its steps', async () => {
+  labTest('gives everything back when it is cancelled at each of its steps', async () => {
     const names = ['node1', 'node2', 'node3'];
     const agents = await nodes(...names);
     const drvm = await create();
@@ -581,7 +582,7 @@ describe('lending', () => {
     await ledgerAddsUp();
   });
 
-  test('ends for a new DRVM that the ledger has room for, and when it is switched off', async () => {
+  labTest('ends for a new DRVM that the ledger has room for, and when it is switched off', async () => {
     const [one] = await nodes('node1');
     const drvm = await create({ cpu: 1, nodes: 1 });
     one!.wantsCpu.set(drvm.id, 4000);
@@ -605,38 +606,41 @@ describe('lending', () => {
     (await api.admin.send('DELETE', '/settings/lending.enabled')).expect(200);
   });
 
-  test('has given back what it lent when it is off, and what plans lend then is not its to take back', async () => {
-    const [one] = await nodes('node1');
-    const drvm = await create({ cpu: 1, nodes: 1 });
-    await ended((await ask({ ceiling: { cpu: 3 } })).expect(202));
-    processes = [5, 6, 7, 8].map((pid) => row(pid, 'node1'));
-    const reallocate = async () =>
-      (await api.admin.post<ClusterPlanView>('/plans', { kind: 'reallocate' })).expect(201);
-    const setLending = async (value: boolean) => {
-      (await api.admin.send('PUT', '/settings/lending.enabled', { value })).expect(200);
-      // The round under way may have begun before.
-      for (let round = 0; round < 3; round++) await api.app.get(Lending, { strict: false }).now();
-    };
-    expect(await reallocate()).toMatchObject({
-      steps: [],
-      rejected: [{ what: 'fisica@node1', rule: 'lending', when: 'not-now' }],
-    });
-    await setLending(false);
-    const { id, steps } = await reallocate();
-    expect(steps).toMatchObject([{ action: 'resize-slice', before: { cpu: 1 }, after: { cpu: 3 } }]);
-    const operation = (await api.admin.post<OperationView>(`/plans/${id}/apply`)).expect(202);
-    expect(await ended(operation)).toMatchObject({ state: 'succeeded' });
-    await setLending(false);
-    expect(limitsOf(one!, drvm)?.cpuMilli).toBe(3000);
-    expect(await loans()).toMatchObject([{ side: 'borrows', cpu: 2 }]);
-    // Lending takes it over when it is on, and gives it back when it is off again.
-    await setLending(true);
-    await setLending(false);
-    await until('it holds what is guaranteed', () => limitsOf(one!, drvm)?.cpuMilli === 1000);
-    await until('no loan is left', async () => (await loans()).length === 0);
-    (await api.admin.send('DELETE', '/settings/lending.enabled')).expect(200);
-    await ledgerAddsUp();
-  });
+  labTest(
+    'has given back what it lent when it is off, and what plans lend then is not its to take back',
+    async () => {
+      const [one] = await nodes('node1');
+      const drvm = await create({ cpu: 1, nodes: 1 });
+      await ended((await ask({ ceiling: { cpu: 3 } })).expect(202));
+      processes = [5, 6, 7, 8].map((pid) => row(pid, 'node1'));
+      const reallocate = async () =>
+        (await api.admin.post<ClusterPlanView>('/plans', { kind: 'reallocate' })).expect(201);
+      const setLending = async (value: boolean) => {
+        (await api.admin.send('PUT', '/settings/lending.enabled', { value })).expect(200);
+        // The round under way may have begun before.
+        for (let round = 0; round < 3; round++) await api.app.get(Lending, { strict: false }).now();
+      };
+      expect(await reallocate()).toMatchObject({
+        steps: [],
+        rejected: [{ what: 'fisica@node1', rule: 'lending', when: 'not-now' }],
+      });
+      await setLending(false);
+      const { id, steps } = await reallocate();
+      expect(steps).toMatchObject([{ action: 'resize-slice', before: { cpu: 1 }, after: { cpu: 3 } }]);
+      const operation = (await api.admin.post<OperationView>(`/plans/${id}/apply`)).expect(202);
+      expect(await ended(operation)).toMatchObject({ state: 'succeeded' });
+      await setLending(false);
+      expect(limitsOf(one!, drvm)?.cpuMilli).toBe(3000);
+      expect(await loans()).toMatchObject([{ side: 'borrows', cpu: 2 }]);
+      // Lending takes it over when it is on, and gives it back when it is off again.
+      await setLending(true);
+      await setLending(false);
+      await until('it holds what is guaranteed', () => limitsOf(one!, drvm)?.cpuMilli === 1000);
+      await until('no loan is left', async () => (await loans()).length === 0);
+      (await api.admin.send('DELETE', '/settings/lending.enabled')).expect(200);
+      await ledgerAddsUp();
+    },
+  );
 });
 
 describe('a slice that moves', () => {

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
+import { labTest } from '../support/lab.js';
 import { Site, soon } from '../support/site.js';
 import { sql } from '../support/sql.js';
 
@@ -9,7 +10,7 @@ const TIMEOUT_MS = 400_000;
 let site: Site;
 afterEach(() => site.stop(), TIMEOUT_MS);
 
-test(
+labTest(
   'DRVMs that were created, moved, resized or re-keyed after the dump come back whole',
   async () => {
     site = await Site.start('a', 'b');
@@ -90,7 +91,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'a failover after the dump, and a deletion made while the node with the files is away, lose nothing',
   async () => {
     site = await Site.start('a', 'b', 'c');

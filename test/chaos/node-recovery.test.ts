@@ -38,7 +38,7 @@ labTest(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'damaged state files heal: from their copies without a restart, else through the API',
   async () => {
     await site.killAgent('a');
@@ -139,7 +139,7 @@ labTest(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'a node with the only copy of extents is not rebuilt elsewhere, and gives them back after a forced removal',
   async () => {
     const drvm = await site.create('spread', ['a', 'b']);
@@ -170,7 +170,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'an evacuated replica that returns as the last copy is kept, and can be adopted',
   async () => {
     await createReplicated('last');

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { scaled } from '../support/lab.js';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { labDescribe, labTest, scaled } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 
@@ -93,7 +93,7 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('same\n');
     });
 
-    test.each([
+    labTest.each([
       ['AddressSanitizer', `cc -fsanitize=address,undefined ${BUILD}; ./program`],
       ['a static AddressSanitizer', `cc -fsanitize=address -static-libasan ${BUILD}; ./program`],
       ['ThreadSanitizer', `cc -fsanitize=thread ${BUILD}; setarch -R ./program`],
@@ -113,13 +113,14 @@ describeAsRoot('the identity of a linux task', () => {
     test('keeps a static program with a file open for update in place', () =>
       expectStays(`cc -static ${BUILD}; ./program go`, /program has \/tmp\/same-file-\w+ open/, /^same\n$/));
 
-    test('keeps a Go program with such a file in place', () =>
+    labTest('keeps a Go program with such a file in place', () =>
       expectStays(
         `{ head -c 999999 /dev/zero; : >ready; until [ -e go ]; do sleep 0.1; done; } |
           age -r $(age-keygen 2>/dev/null | age-keygen -y) 3<>/tmp/database >/dev/null; echo $?`,
         /age has \/tmp\/database open/,
         /^0\n$/,
-      ));
+      ),
+    );
 
     test('keeps a walk with the C library’s fts in place', () =>
       expectStays(
@@ -171,7 +172,7 @@ os.link(f"/proc/self/fd/{fd}", "/tmp/saved", src_dir_fd=fd)'; ls /tmp`,
       expect(await finish(task)).toBe('done\n');
     });
 
-    describe('turned off', () => {
+    labDescribe('turned off', () => {
       beforeAll(() =>
         Promise.all([0, 1].map((at) => drvm.restartAgent(at, { DRVS_SKIP_REPAIRS: 'identity,zombies' }))),
       );

@@ -63,7 +63,7 @@ describeAsRoot('a linux task', () => {
     await expectUnharmed(pid, 'all');
   });
 
-  test('survives killing a child at the moment when it runs again', async () => {
+  labTest('survives killing a child at the moment when it runs again', async () => {
     // CRIU releases the parent's many threads before the child. The wall clock shows the parent that it has moved.
     const script = `import os, subprocess, threading, time
 threading.stack_size(65536)
@@ -83,8 +83,10 @@ print('ok')`;
     expect((await drvm.outputOf(pid)).stdout).toBe('ok\n');
   });
 
-  test('that watches a folder as VS Code does moves while another task writes there, and misses no event', async () => {
-    const watch = `import ctypes, os, re
+  labTest(
+    'that watches a folder as VS Code does moves while another task writes there, and misses no event',
+    async () => {
+      const watch = `import ctypes, os, re
 IN_CREATE, IN_EXCL_UNLINK = 0x100, 0x4000000
 libc, seen = ctypes.CDLL(None), b''
 os.mkdir('watched')
@@ -93,19 +95,20 @@ libc.inotify_add_watch(fd, b'watched', IN_CREATE | IN_EXCL_UNLINK)
 open('watcher.ready', 'w').close()
 while b'file-last' not in seen: seen += os.read(fd, 65536)
 print(sorted(re.findall(rb'file-\\w+', seen)) == sorted(os.listdir(b'watched')))`;
-    const write =
-      'until [ -e writer.go ]; do n=$((n + 1)); : >watched/file-$n; sleep 0.05; done; : >watched/file-last';
-    const watcher = await start('/usr/bin/python3', '-c', watch);
-    await appears('watcher.ready');
-    const writer = await start('sh', '-c', write);
-    await appears('watched/file-1');
-    await move(watcher);
-    writeFileSync(inHome('writer.go'), '');
-    expect((await drvm.outputOf(watcher)).stdout).toBe('True\n');
-    await drvm.outputOf(writer);
-  });
+      const write =
+        'until [ -e writer.go ]; do n=$((n + 1)); : >watched/file-$n; sleep 0.05; done; : >watched/file-last';
+      const watcher = await start('/usr/bin/python3', '-c', watch);
+      await appears('watcher.ready');
+      const writer = await start('sh', '-c', write);
+      await appears('watched/file-1');
+      await move(watcher);
+      writeFileSync(inHome('writer.go'), '');
+      expect((await drvm.outputOf(watcher)).stdout).toBe('True\n');
+      await drvm.outputOf(writer);
+    },
+  );
 
-  test('can be suspended while it fills 90 % of its slice', async () => {
+  labTest('can be suspended while it fills 90 % of its slice', async () => {
     const fill = `import os, time
 limit = int(open('/proc/meminfo').readline().split()[1]) * 1024
 data = b'x' * (limit * 9 // 10)
@@ -196,7 +199,7 @@ print(file.read())`;
     for (const pid of pids) expect((await drvm.outputOf(pid)).stdout).toBe('resumed\n');
   });
 
-  describe.each(scaled({ ci: REPAIRS.slice(0, 2), lab: REPAIRS }))(
+  describe.each(scaled({ ci: REPAIRS.slice(0, 1), lab: REPAIRS }))(
     'without the repair of %s',
     (repair, name, reason) => {
       test('stays where it is, unharmed and pinned, in a move and in a suspension', async () => {

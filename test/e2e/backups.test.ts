@@ -3,7 +3,8 @@ import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from '
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeFiles, operate, putFile, succeed } from '../support/drvm-files.js';
-import { describeWith, testWith } from '../support/requirements.js';
+import { labTestWith } from '../support/lab.js';
+import { describeWith } from '../support/requirements.js';
 import { startSeaweedFs } from '../support/seaweedfs.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
 import { stackSql } from '../support/stack-sql.js';
@@ -234,7 +235,7 @@ describeWith('restic')('Backups', () => {
     SLOW_MS,
   );
 
-  testWith('seaweedfs')(
+  labTestWith('seaweedfs')(
     'go to S3, and from there to another cluster',
     async () => {
       // Side by side: SeaweedFS mostly waits while it starts.

@@ -18,7 +18,7 @@ describeAsRoot('Drains of the primary fail no request', () => {
   afterEach(() => drvs('drvm delete lab --yes').then(() => drvs('node uncordon node1')));
   afterAll(() => stack?.stop());
 
-  test.each(['mol', 'linux'])('of a %s DRVM', async (dvos) => {
+  test.each(scaled({ ci: ['linux'], lab: ['mol', 'linux'] }))('of a %s DRVM', async (dvos) => {
     await drvs(
       `drvm create lab --tenant fisica --dvos ${dvos} --accounts shared --cpu 0.4 --memory 512Mi --nodes node1`,
     );

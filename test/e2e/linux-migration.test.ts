@@ -18,7 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { readTaskJournal } from '../../libs/dvos/src/supervisor/state/task-journal.js';
 import { operate, putFile } from '../support/drvm-files.js';
-import { labTest, scaled } from '../support/lab.js';
+import { labTest, labTestWith, scaled } from '../support/lab.js';
 import { scopeOf } from '../support/linux-host.js';
 import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
@@ -39,7 +39,6 @@ describeAsRoot('The migration of linux tasks', () => {
     'debian-sources',
     'numpy',
     'postgresql',
-    'r',
     'sqlite3',
     'vim',
   )('on three nodes', () => {
@@ -175,7 +174,11 @@ describeAsRoot('The migration of linux tasks', () => {
       }
     }, SLOW_MS);
 
-    labTest(
+    labTestWith(
+      'numpy',
+      'r',
+      'sqlite3',
+    )(
       'gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved between its stages',
       async () => {
         const commands = [
@@ -298,7 +301,7 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(readFileSync(inPool('home/note.txt'), 'utf8')).toBe('before and after\n');
     });
 
-    it("pins a task that cannot be saved with CRIU's reason, until it can", async () => {
+    labTest("pins a task that cannot be saved with CRIU's reason, until it can", async () => {
       const pid = await startCounter('node1', 'pinned', ['backlog']);
       const { error } = await tryMove(pid, 'node2');
       expect(error).toMatchObject({
@@ -326,7 +329,7 @@ describeAsRoot('The migration of linux tasks', () => {
       await Promise.all([expectOneRun(pids[0]!, 'large'), expectOneRun(pids[1]!, 'other')]);
     });
 
-    it('completes a move during which both agents and the API are killed', async () => {
+    labTest('completes a move during which both agents and the API are killed', async () => {
       const { pid, unlock, outcome } = await parkMove('agents');
       expect(
         (await stack.rest('POST', `drvms/lab/processes/${pid}/migrate`, { to: 'node1' })).body,
@@ -341,7 +344,7 @@ describeAsRoot('The migration of linux tasks', () => {
       await expectOneRun(pid, 'agents');
     });
 
-    it('ends a task that is killed during its move', async () => {
+    labTest('ends a task that is killed during its move', async () => {
       const { pid, unlock, outcome } = await parkMove('killed');
       const counted = numbersIn('killed.log');
       await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'SIGKILL' });

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
 import { tarOf } from '../support/image-archives.js';
+import { labTest } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
 
@@ -123,7 +124,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
       SLOW_MS,
     );
 
-    it(
+    labTest(
       'charges a job to a project, shows that it asked for too much, and finds both in the usage',
       async () => {
         const dialog = page.getByRole('dialog');
@@ -193,7 +194,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
       SLOW_MS,
     );
 
-    it(
+    labTest(
       'starts an application of the site as a job, with the defaults of its form',
       async () => {
         const supra = await pageOf('saul', 'supra-admin', '/settings');
@@ -295,7 +296,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
       SLOW_MS,
     );
 
-    it(
+    labTest(
       'moves bash with an editor open under its console',
       async () => {
         await visit(page, `${stack.url}/drvms/lab/console`);

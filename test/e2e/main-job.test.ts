@@ -7,8 +7,9 @@ import type { DrvmLimitsView, DrvmView, MigrationResult, NodeView, ProcessRow } 
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cCompiler, compileC } from '../support/c-program.js';
 import { putFile } from '../support/drvm-files.js';
+import { labTest, labTestWith } from '../support/lab.js';
 import { runUnderNodeWasi } from '../support/node-wasi.js';
-import { describeAsRoot, testWith } from '../support/requirements.js';
+import { describeAsRoot } from '../support/requirements.js';
 import {
   eventually,
   ROOT,
@@ -144,7 +145,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     expect(await stack.json('console', 'aula', '--list')).toEqual([]);
   }, 30_000);
 
-  testWith('clang')(
+  labTestWith('clang')(
     'runs a C program of somebody else, and the same bytes come out while it is migrated five times',
     async () => {
       const compiler = await cCompiler();
@@ -190,7 +191,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     400_000,
   );
 
-  it('shows processes of every node in one ps, and kill reaches them anywhere', async () => {
+  labTest('shows processes of every node in one ps, and kill reaches them anywhere', async () => {
     const started: { pid: number; node: string }[] = [];
     for (const node of ['node1', 'node2', 'node3']) {
       started.push(await stack.json('run', 'aula', '--detach', '--node', node, '/bin/sleep', '3600'));
@@ -244,14 +245,18 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     expect((await readFile(changed)).equals(await readFile(join(folder, 'notes.txt')))).toBe(true);
   }, 60_000);
 
-  it('reads a folder of one node’s host on another node, once it has been given that', async () => {
-    const text = '/dev/host/node1/shared/text';
-    const read = () => stack.drvsProcess('run', 'aula', '--dir', '/', '--node', 'node2', '/bin/cat', text);
-    expect((await read()).stderr).toMatch(/No such file/);
-    expect((await stack.drvsProcess('drvm', 'attach', 'aula', 'node1/folder:shared')).code).toBe(0);
-    await eventually('it is there', async () => (await read()).stdout === 'of the host\n');
-    expect((await stack.drvsProcess('drvm', 'detach', 'aula', 'node1/folder:shared')).code).toBe(0);
-  }, 60_000);
+  labTest(
+    'reads a folder of one node’s host on another node, once it has been given that',
+    async () => {
+      const text = '/dev/host/node1/shared/text';
+      const read = () => stack.drvsProcess('run', 'aula', '--dir', '/', '--node', 'node2', '/bin/cat', text);
+      expect((await read()).stderr).toMatch(/No such file/);
+      expect((await stack.drvsProcess('drvm', 'attach', 'aula', 'node1/folder:shared')).code).toBe(0);
+      await eventually('it is there', async () => (await read()).stdout === 'of the host\n');
+      expect((await stack.drvsProcess('drvm', 'detach', 'aula', 'node1/folder:shared')).code).toBe(0);
+    },
+    60_000,
+  );
 
   it('refuses what cannot be, and says why and what to do', async () => {
     const notWasm = join(folder, 'not.wasm');
@@ -332,24 +337,30 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     await pipeline.expectWhole();
   }, 120_000);
 
-  it('finds everything as it was at a second up', async () => {
-    const before = await stack.json<DrvmView[]>('drvm', 'list');
-    const pipeline = await startPipeline('/home/up');
-    const down = await stack.drvsProcess('down', '--data', stack.data);
-    expect(down).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(/aula suspended with \d+ processes/),
-    });
-    const downAtMs = Date.now();
-    const port = new URL(stack.url).port;
-    const again = await stack.drvsProcess('up', '--detach', '--port', port, '--data', stack.data);
-    expect(again).toMatchObject({ code: 0 });
-    for (const { lastSeenAt } of await stack.list<NodeView>('nodes'))
-      expect(Date.parse(lastSeenAt!)).toBeGreaterThan(downAtMs);
-    const after = await stack.json<DrvmView[]>('drvm', 'list');
-    expect(after.map(({ id, name }) => ({ id, name }))).toEqual(before.map(({ id, name }) => ({ id, name })));
-    await untilRunning(stack, 'aula');
-    expect((await stack.drvsProcess('cp', 'aula:/home/notes.txt', join(folder, 'after'))).code).toBe(0);
-    await pipeline.expectWhole();
-  }, 120_000);
+  labTest(
+    'finds everything as it was at a second up',
+    async () => {
+      const before = await stack.json<DrvmView[]>('drvm', 'list');
+      const pipeline = await startPipeline('/home/up');
+      const down = await stack.drvsProcess('down', '--data', stack.data);
+      expect(down).toMatchObject({
+        code: 0,
+        stderr: expect.stringMatching(/aula suspended with \d+ processes/),
+      });
+      const downAtMs = Date.now();
+      const port = new URL(stack.url).port;
+      const again = await stack.drvsProcess('up', '--detach', '--port', port, '--data', stack.data);
+      expect(again).toMatchObject({ code: 0 });
+      for (const { lastSeenAt } of await stack.list<NodeView>('nodes'))
+        expect(Date.parse(lastSeenAt!)).toBeGreaterThan(downAtMs);
+      const after = await stack.json<DrvmView[]>('drvm', 'list');
+      expect(after.map(({ id, name }) => ({ id, name }))).toEqual(
+        before.map(({ id, name }) => ({ id, name })),
+      );
+      await untilRunning(stack, 'aula');
+      expect((await stack.drvsProcess('cp', 'aula:/home/notes.txt', join(folder, 'after'))).code).toBe(0);
+      await pipeline.expectWhole();
+    },
+    120_000,
+  );
 });

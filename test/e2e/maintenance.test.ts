@@ -20,13 +20,13 @@ describeAsRoot('Maintenance in network namespaces', () => {
     'ssh',
   )('with a gateway', () => {
     setUpSite();
-    describe('a large task', largeTaskTests);
-    describe('a task with files of the host', packageTests);
+    labDescribe('a large task', largeTaskTests);
+    labDescribe('a task with files of the host', packageTests);
     describe("a DRVM's address", addressTests);
     describe('the gateway', gatewayTests);
     labDescribe('in everyday use,', everydayTests);
     labDescribe('an upgrade', upgradeTests);
     labDescribe('a drain', drainLimitTests);
-    describe("a DRVM's address, after a fault,", holderTests);
+    labDescribe("a DRVM's address, after a fault,", holderTests);
   });
 });

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile, succeed } from '../support/drvm-files.js';
-import { labTest } from '../support/lab.js';
+import { labTest, scaled } from '../support/lab.js';
 import { startLinuxStack, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot } from '../support/requirements.js';
 import { eventually, type Stack, words } from '../support/stack.js';
@@ -48,6 +48,8 @@ async function borrow(commands, options = '') {
   return id;
 }
 
+const RECALLS = scaled({ ci: 1, lab: 2 });
+
 describeAsRoot('A preemptible job', () => {
   let own: number;
   beforeAll(async () => {
@@ -81,7 +83,7 @@ describeAsRoot('A preemptible job', () => {
   });
   afterAll(() => stack?.stop());
 
-  test('runs on another department’s memory, is recalled twice, starts once and gives the right result', async () => {
+  test('runs on another department’s memory, is recalled, starts once and gives the right result', async () => {
     const ordinary = await submit('busy', '--mem=150', 'true');
     const id = await borrow(
       `python3 -c "
@@ -94,14 +96,14 @@ print(before == hashlib.md5(data).digest())"`,
     );
     await until('it holds its data', async () => (await outputOf(id)).includes('filled'));
     expect(await lentMiB()).toBe(250);
-    for (let recall = 0; recall < 2; recall++) {
+    for (let recall = 0; recall < RECALLS; recall++) {
       await needRoom();
       await untilJob('busy', id, { state: 'RUNNING' });
     }
     await open('busy', 'finish');
     await untilJob('busy', id, { state: 'COMPLETED', restarts: 0 });
     expect(await outputOf(id)).toBe('begun\nfilled\nTrue\n');
-    expect((await get(`drvms/busy/jobs/${id}/report`)).moves).toHaveLength(2);
+    expect((await get(`drvms/busy/jobs/${id}/report`)).moves).toHaveLength(RECALLS);
     expect(await get(`drvms/busy/jobs/${ordinary}`)).toMatchObject({ state: 'PENDING' });
 
     await until('it is returned', async () => (await lentMiB()) === 0);
@@ -114,7 +116,7 @@ print(before == hashlib.md5(data).digest())"`,
     expect(borrowed).toEqual({ ...lent, side: 'borrowed' });
   });
 
-  test('that cannot be saved is requeued at the deadline, with the cause', async () => {
+  labTest('that cannot be saved is requeued at the deadline, with the cause', async () => {
     await drvs('job policy idle --lend-idle 20s');
     const id = await borrow(`trap '' TERM; flock held sh -c 'echo locked; sleep 3000'`);
     await until('it has its lock', async () => (await outputOf(id)).includes('locked'));
@@ -194,7 +196,7 @@ print(before == hashlib.md5(data).digest())"`,
     }
   });
 
-  test('whose DRVM hangs is killed by the agent, and the owner gets its room', async () => {
+  labTest('whose DRVM hangs is killed by the agent, and the owner gets its room', async () => {
     await drvs('job policy idle --lend-idle 10s');
     const id = await borrow('sleep 3000');
     const supervisor = supervisorPidOf(stack, 'node1', (await get('drvms/busy')).id);

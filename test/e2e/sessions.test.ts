@@ -14,11 +14,11 @@ describeAsRoot('Work in a linux DRVM', () => {
     'squashfs',
   )('on two nodes', () => {
     setUpSite();
-    describe('generated sessions', () => differentialTests());
+    labDescribe('generated sessions', () => differentialTests());
     labDescribe('with personal accounts, scratch and containers', () =>
       differentialTests({ count: 48, isPersonal: true }),
     );
-    describe('a login', workingDayTests);
+    labDescribe('a login', workingDayTests);
     // Last, so that the drains above cannot choose these nodes.
     describeWith('bindfs')('with separate mounts of the pool', () => {
       setUpPoolViews();

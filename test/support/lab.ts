@@ -4,7 +4,7 @@ import { testWith } from './requirements.js';
 
 export const isLab = process.env.TEST_LAB === '1';
 /** Defines nothing, so that the case counts as neither passed nor skipped. */
-const omit = () => {};
+const omit = Object.assign(() => {}, { each: () => omit });
 
 export const labTest = isLab ? test : omit;
 export const labTestWith = isLab ? testWith : () => omit;

@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { labTest } from '../../../test/support/lab.js';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { assemble, expectScribed, RELAY, scribe, scribed } from './programs.js';
 
@@ -108,109 +109,125 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     expectScribed(Buffer.concat(output).toString(), await textOf('/out/scribe', at));
   };
 
-  test('a console goes on when home is killed, and what runs in it, with its pipes', async () => {
-    const home = await protectedHome();
-    const at = (home + 1) % 3;
-    const command = ['/bin/relay'];
-    const { console, pid } = await drvm.call(
-      'console.open',
-      { command, user: 'ana', node: `node${at + 1}` },
-      { at },
-    );
-    const type = (text: string) => drvm.call('console.input', { console }, { at, body: Buffer.from(text) });
-    /** Each call that is answered is with the followers, and what terminals show goes along. */
-    const isShown = (text: string) =>
-      until(`it shows ${text}`, async () => {
-        await drvm.call('process.list', {}, { at });
-        return shown.includes(text);
-      });
-    let shown = '';
-    const attached = drvm.call(
-      'console.attach',
-      { console },
-      { at, onChunk: (_params, bytes) => (shown += bytes.toString()) },
-    );
-    await type('one\r');
-    await isShown('one\r\none\r\n');
-    await drvm.kill(home);
-    // What is typed in the moment of the loss is refused, as nobody knows whether it has arrived.
-    await drvm.call('process.list', {}, { at });
-    await type('two\r');
-    await isShown('two\r\ntwo\r\n');
-    await type('\x04');
-    expect((await attached).exit).toMatchObject({ exitCode: 0 });
-    await drvm.call('process.wait', { pid }, { at });
-    await drvm.startContainer(home);
-  }, 90_000);
-
-  test('a program of a user reads a folder of another node, with every byte, while home is killed', async () => {
-    const home = await protectedHome();
-    const at = { at: (home + 1) % 3 };
-    const folder = `/dev/host/node${((home + 2) % 3) + 1}/shared`;
-    const script = `cd ${folder}; i=0; while [ ! -e /tmp/enough ]; do cat text | cmp - /tmp/text || exit 1; i=$((i+1)); echo $i; done; id -u; test -w /tmp/text || echo refused`;
-    await drvm.call('file.write', { path: '/tmp/text', parents: true }, { ...at, body: Buffer.from(TEXT) });
-    await until('the folder is there', async () =>
-      Boolean(await drvm.call('file.stat', { path: folder }, at)),
-    );
-    // Its children must not go to the home that is to be killed.
-    const args = ['-c', `useradd ana; taskset node${at.at + 1} su ana -c '${script}'`];
-    const { pid } = await drvm.call(
-      'process.start',
-      { program: '/bin/sh', args, node: `node${at.at + 1}` },
-      at,
-    );
-    const readMore = async () => {
-      const { nextOffset } = await drvm.call('process.output', { pid }, at);
-      await until(
-        'it reads on',
-        async () => (await drvm.call('process.output', { pid }, at)).nextOffset > nextOffset + 10,
+  labTest(
+    'a console goes on when home is killed, and what runs in it, with its pipes',
+    async () => {
+      const home = await protectedHome();
+      const at = (home + 1) % 3;
+      const command = ['/bin/relay'];
+      const { console, pid } = await drvm.call(
+        'console.open',
+        { command, user: 'ana', node: `node${at + 1}` },
+        { at },
       );
-    };
-    await readMore();
-    await drvm.kill(home);
-    await readMore();
-    await drvm.call('file.write', { path: '/tmp/enough' }, at);
-    expect(await drvm.call('process.wait', { pid }, at)).toMatchObject({ exitCode: 0 });
-    const output: Buffer[] = [];
-    await drvm.call('process.output', { pid }, { ...at, onChunk: (_params, body) => output.push(body) });
-    expect(Buffer.concat(output).toString()).toMatch(/\n1000\nrefused\n$/);
-    await drvm.startContainer(home);
-  }, 90_000);
+      const type = (text: string) => drvm.call('console.input', { console }, { at, body: Buffer.from(text) });
+      /** Each call that is answered is with the followers, and what terminals show goes along. */
+      const isShown = (text: string) =>
+        until(`it shows ${text}`, async () => {
+          await drvm.call('process.list', {}, { at });
+          return shown.includes(text);
+        });
+      let shown = '';
+      const attached = drvm.call(
+        'console.attach',
+        { console },
+        { at, onChunk: (_params, bytes) => (shown += bytes.toString()) },
+      );
+      await type('one\r');
+      await isShown('one\r\none\r\n');
+      await drvm.kill(home);
+      // What is typed in the moment of the loss is refused, as nobody knows whether it has arrived.
+      await drvm.call('process.list', {}, { at });
+      await type('two\r');
+      await isShown('two\r\ntwo\r\n');
+      await type('\x04');
+      expect((await attached).exit).toMatchObject({ exitCode: 0 });
+      await drvm.call('process.wait', { pid }, { at });
+      await drvm.startContainer(home);
+    },
+    90_000,
+  );
 
-  test('nodes fork while home stands still; when it is killed, the next home has the children, with their files', async () => {
-    const home = await protectedHome();
-    const others = [0, 1, 2].filter((index) => index !== home);
-    const at = { at: others[0]! };
-    await drvm.call('file.write', { path: '/bin/breeder', mode: 0o755 }, { ...at, body: assemble(BREEDER) });
-    const pids: number[] = [];
-    for (const index of others) {
+  labTest(
+    'a program of a user reads a folder of another node, with every byte, while home is killed',
+    async () => {
+      const home = await protectedHome();
+      const at = { at: (home + 1) % 3 };
+      const folder = `/dev/host/node${((home + 2) % 3) + 1}/shared`;
+      const script = `cd ${folder}; i=0; while [ ! -e /tmp/enough ]; do cat text | cmp - /tmp/text || exit 1; i=$((i+1)); echo $i; done; id -u; test -w /tmp/text || echo refused`;
+      await drvm.call('file.write', { path: '/tmp/text', parents: true }, { ...at, body: Buffer.from(TEXT) });
+      await until('the folder is there', async () =>
+        Boolean(await drvm.call('file.stat', { path: folder }, at)),
+      );
+      // Its children must not go to the home that is to be killed.
+      const args = ['-c', `useradd ana; taskset node${at.at + 1} su ana -c '${script}'`];
       const { pid } = await drvm.call(
         'process.start',
-        { program: '/bin/breeder', node: `node${index + 1}` },
+        { program: '/bin/sh', args, node: `node${at.at + 1}` },
         at,
       );
-      await until(
-        'it has slots',
-        async () => (await drvm.call('process.output', { pid }, at)).nextOffset >= 3,
+      const readMore = async () => {
+        const { nextOffset } = await drvm.call('process.output', { pid }, at);
+        await until(
+          'it reads on',
+          async () => (await drvm.call('process.output', { pid }, at)).nextOffset > nextOffset + 10,
+        );
+      };
+      await readMore();
+      await drvm.kill(home);
+      await readMore();
+      await drvm.call('file.write', { path: '/tmp/enough' }, at);
+      expect(await drvm.call('process.wait', { pid }, at)).toMatchObject({ exitCode: 0 });
+      const output: Buffer[] = [];
+      await drvm.call('process.output', { pid }, { ...at, onChunk: (_params, body) => output.push(body) });
+      expect(Buffer.concat(output).toString()).toMatch(/\n1000\nrefused\n$/);
+      await drvm.startContainer(home);
+    },
+    90_000,
+  );
+
+  labTest(
+    'nodes fork while home stands still; when it is killed, the next home has the children, with their files',
+    async () => {
+      const home = await protectedHome();
+      const others = [0, 1, 2].filter((index) => index !== home);
+      const at = { at: others[0]! };
+      await drvm.call(
+        'file.write',
+        { path: '/bin/breeder', mode: 0o755 },
+        { ...at, body: assemble(BREEDER) },
       );
-      pids.push(pid);
-    }
-    const counts = () =>
-      Promise.all(
-        others.map(async (index) => (await drvm.call('container.status', {}, { at: index })).processes),
-      );
-    for (const pid of pids) await drvm.call('process.kill', { pid, signal: 'USR1' }, at);
-    drvm.signal(home, 'SIGSTOP');
-    await until('all children are there', async () => (await counts()).every((count) => count === 11));
-    await drvm.kill(home);
-    const enough = { program: '/bin/ds', args: ['put', 'enough', 'yes'], requestKey: 'enough' };
-    await drvm.call('process.wait', { pid: (await drvm.call('process.start', enough, at)).pid }, at);
-    for (const pid of pids) {
-      expect(await drvm.call('process.wait', { pid }, at)).toMatchObject({ exitCode: 10 });
-      expect((await drvm.call('process.output', { pid }, at)).nextOffset).toBe(13);
-    }
-    await drvm.startContainer(home);
-  }, 90_000);
+      const pids: number[] = [];
+      for (const index of others) {
+        const { pid } = await drvm.call(
+          'process.start',
+          { program: '/bin/breeder', node: `node${index + 1}` },
+          at,
+        );
+        await until(
+          'it has slots',
+          async () => (await drvm.call('process.output', { pid }, at)).nextOffset >= 3,
+        );
+        pids.push(pid);
+      }
+      const counts = () =>
+        Promise.all(
+          others.map(async (index) => (await drvm.call('container.status', {}, { at: index })).processes),
+        );
+      for (const pid of pids) await drvm.call('process.kill', { pid, signal: 'USR1' }, at);
+      drvm.signal(home, 'SIGSTOP');
+      await until('all children are there', async () => (await counts()).every((count) => count === 11));
+      await drvm.kill(home);
+      const enough = { program: '/bin/ds', args: ['put', 'enough', 'yes'], requestKey: 'enough' };
+      await drvm.call('process.wait', { pid: (await drvm.call('process.start', enough, at)).pid }, at);
+      for (const pid of pids) {
+        expect(await drvm.call('process.wait', { pid }, at)).toMatchObject({ exitCode: 10 });
+        expect((await drvm.call('process.output', { pid }, at)).nextOffset).toBe(13);
+      }
+      await drvm.startContainer(home);
+    },
+    90_000,
+  );
 
   test('home is killed, and the next one after it: programs elsewhere go on, with every byte that they wrote', async () => {
     for (let kills = 0; kills < 2; kills++) {
@@ -284,25 +301,29 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     await drvm.startContainer(home);
   }, 90_000);
 
-  test('a follower that falls silent is struck off, and its programs go on when it is heard again', async () => {
-    const at = await protectedHome();
-    const followersOf = async () => (await drvm.call('container.status', {}, { at })).followers!.indexes;
-    const [silent] = (await followersOf()) as [number];
-    const { pid } = await drvm.call(
-      'process.start',
-      { program: '/bin/scribe', node: `node${silent + 1}` },
-      { at },
-    );
-    await until(
-      'it writes',
-      async () => (await drvm.call('process.output', { pid }, { at })).nextOffset > 200,
-    );
-    drvm.signal(silent, 'SIGSTOP');
-    await drvm.call('file.write', { path: '/out/meanwhile' }, { at });
-    expect(await followersOf()).not.toContain(silent);
-    drvm.signal(silent, 'SIGCONT');
-    await finishScribe(pid, at);
-  }, 90_000);
+  labTest(
+    'a follower that falls silent is struck off, and its programs go on when it is heard again',
+    async () => {
+      const at = await protectedHome();
+      const followersOf = async () => (await drvm.call('container.status', {}, { at })).followers!.indexes;
+      const [silent] = (await followersOf()) as [number];
+      const { pid } = await drvm.call(
+        'process.start',
+        { program: '/bin/scribe', node: `node${silent + 1}` },
+        { at },
+      );
+      await until(
+        'it writes',
+        async () => (await drvm.call('process.output', { pid }, { at })).nextOffset > 200,
+      );
+      drvm.signal(silent, 'SIGSTOP');
+      await drvm.call('file.write', { path: '/out/meanwhile' }, { at });
+      expect(await followersOf()).not.toContain(silent);
+      drvm.signal(silent, 'SIGCONT');
+      await finishScribe(pid, at);
+    },
+    90_000,
+  );
 
   test('a home that falls silent is replaced before its links time out', async () => {
     const home = await protectedHome();
@@ -315,35 +336,39 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     await drvm.startContainer(home);
   }, 90_000);
 
-  test('a connection between programs on the other nodes outlives home', async () => {
-    const home = await protectedHome();
-    const [at, third] = [0, 1, 2].filter((index) => index !== home) as [number, number];
-    const sh = (script: string, index: number) =>
-      drvm.call(
-        'process.start',
-        { program: '/bin/sh', args: ['-c', script], env: { PATH: '/bin' }, node: `node${index + 1}` },
-        { at },
+  labTest(
+    'a connection between programs on the other nodes outlives home',
+    async () => {
+      const home = await protectedHome();
+      const [at, third] = [0, 1, 2].filter((index) => index !== home) as [number, number];
+      const sh = (script: string, index: number) =>
+        drvm.call(
+          'process.start',
+          { program: '/bin/sh', args: ['-c', script], env: { PATH: '/bin' }, node: `node${index + 1}` },
+          { at },
+        );
+      // (Children go where there is room, which may be the home that is to be killed.)
+      const speaking = await sh(
+        `(echo ready; until [ -e /out/go ]; do sleep 0.05; done; echo alive) | on node${third + 1} nc -l 7000`,
+        third,
       );
-    // (Children go where there is room, which may be the home that is to be killed.)
-    const speaking = await sh(
-      `(echo ready; until [ -e /out/go ]; do sleep 0.05; done; echo alive) | on node${third + 1} nc -l 7000`,
-      third,
-    );
-    const hearing = await sh(
-      `until on node${at + 1} nc localhost 7000 2> /dev/null; do sleep 0.05; done`,
-      at,
-    );
-    const heard = async () => {
-      const text: Buffer[] = [];
-      const onChunk = (_params: unknown, body: Buffer) => text.push(body);
-      await drvm.call('process.output', { pid: hearing.pid }, { at, onChunk });
-      return Buffer.concat(text).toString();
-    };
-    await until('they are connected', async () => (await heard()) === 'ready\n');
-    await drvm.kill(home);
-    await drvm.call('file.write', { path: '/out/go' }, { at });
-    for (const { pid } of [speaking, hearing])
-      expect(await drvm.call('process.wait', { pid }, { at })).toMatchObject({ exitCode: 0 });
-    expect(await heard()).toBe('ready\nalive\n');
-  }, 90_000);
+      const hearing = await sh(
+        `until on node${at + 1} nc localhost 7000 2> /dev/null; do sleep 0.05; done`,
+        at,
+      );
+      const heard = async () => {
+        const text: Buffer[] = [];
+        const onChunk = (_params: unknown, body: Buffer) => text.push(body);
+        await drvm.call('process.output', { pid: hearing.pid }, { at, onChunk });
+        return Buffer.concat(text).toString();
+      };
+      await until('they are connected', async () => (await heard()) === 'ready\n');
+      await drvm.kill(home);
+      await drvm.call('file.write', { path: '/out/go' }, { at });
+      for (const { pid } of [speaking, hearing])
+        expect(await drvm.call('process.wait', { pid }, { at })).toMatchObject({ exitCode: 0 });
+      expect(await heard()).toBe('ready\nalive\n');
+    },
+    90_000,
+  );
 });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm, guestPath } from '../../../test/conformance/drvm.js';
 import { cCompiler, compileC } from '../../../test/support/c-program.js';
+import { labTest } from '../../../test/support/lab.js';
 import { testWith } from '../../../test/support/requirements.js';
 import { assemble, underNode, unlessGone, walker } from './programs.js';
 
@@ -52,34 +53,38 @@ describe('processes of a DRVM over three nodes', () => {
     }
   });
 
-  test('a program that moves five times prints the same, under one pid, and ends as if nothing had been', async () => {
-    const walk = { mib: 1, lines: 400, rounds: 20_000 };
-    const expected = await underNode(walker(walk));
-    await drvm.upload('/bin/walker', walker({ ...walk, sleepMs: 2 }));
-    const { pid } = await drvm.call('process.start', { program: '/bin/walker', node: 'node1' });
-    const output = drvm.outputOf(pid, 2);
-    // It has filled its memory.
-    await drvm.until(async () => (await drvm.call('process.output', { pid })).nextOffset > 0);
-    for (const [round, to] of ['node2', 'node3', 'node1', 'node3', 'node2'].entries()) {
-      await new Promise((resolve) => setTimeout(resolve, 30));
-      const moved = await drvm.call('process.migrate', { pid, to, requestKey: `move-${pid}-${round}` });
-      expect(moved).toMatchObject({ pid, to });
-      // All of it while it ran, perhaps again what it wrote meanwhile, and the rest while it stood still.
-      expect(moved.rounds).toBeGreaterThanOrEqual(2);
-      expect(moved.bytes).toBeGreaterThan(1_048_576);
-      const rows = await drvm.call('process.list', {});
-      expect(rows.find((row) => row.pid === pid)?.node).toBe(to);
-    }
-    const again = await drvm.call('process.migrate', { pid, to: 'node2', requestKey: `move-${pid}-4` });
-    expect(again).toMatchObject({ pid, from: 'node3', to: 'node2' });
-    await drvm.call('process.kill', { pid, signal: 'USR1' });
-    const { stdout, exit } = await output;
-    expect(stdout).toBe(expected);
-    expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
-    expect(drvm.events.filter(({ kind, pid: of }) => kind === 'process.migrated' && of === pid).length).toBe(
-      5,
-    );
-  }, 60_000);
+  labTest(
+    'a program that moves five times prints the same, under one pid, and ends as if nothing had been',
+    async () => {
+      const walk = { mib: 1, lines: 400, rounds: 20_000 };
+      const expected = await underNode(walker(walk));
+      await drvm.upload('/bin/walker', walker({ ...walk, sleepMs: 2 }));
+      const { pid } = await drvm.call('process.start', { program: '/bin/walker', node: 'node1' });
+      const output = drvm.outputOf(pid, 2);
+      // It has filled its memory.
+      await drvm.until(async () => (await drvm.call('process.output', { pid })).nextOffset > 0);
+      for (const [round, to] of ['node2', 'node3', 'node1', 'node3', 'node2'].entries()) {
+        await new Promise((resolve) => setTimeout(resolve, 30));
+        const moved = await drvm.call('process.migrate', { pid, to, requestKey: `move-${pid}-${round}` });
+        expect(moved).toMatchObject({ pid, to });
+        // All of it while it ran, perhaps again what it wrote meanwhile, and the rest while it stood still.
+        expect(moved.rounds).toBeGreaterThanOrEqual(2);
+        expect(moved.bytes).toBeGreaterThan(1_048_576);
+        const rows = await drvm.call('process.list', {});
+        expect(rows.find((row) => row.pid === pid)?.node).toBe(to);
+      }
+      const again = await drvm.call('process.migrate', { pid, to: 'node2', requestKey: `move-${pid}-4` });
+      expect(again).toMatchObject({ pid, from: 'node3', to: 'node2' });
+      await drvm.call('process.kill', { pid, signal: 'USR1' });
+      const { stdout, exit } = await output;
+      expect(stdout).toBe(expected);
+      expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
+      expect(
+        drvm.events.filter(({ kind, pid: of }) => kind === 'process.migrated' && of === pid).length,
+      ).toBe(5);
+    },
+    60_000,
+  );
 
   test('a program moves itself from node to node', async () => {
     const { pid } = await startText(
@@ -266,24 +271,28 @@ describe('processes of a DRVM over three nodes', () => {
     expect(exit?.exitCode).toBe(0);
   });
 
-  test('a shell forks away from home without a pause, while it moves, home moves, and PM begins anew', async () => {
-    const script = 'i=0; until [ -e /tmp/enough ]; do i=$( (echo $((i+1))) ); (echo $i) || exit; done';
-    const pid = await drvm.startScript(script, 'node2');
-    const printed = async () => (await drvm.call('process.output', { pid })).nextOffset;
-    for (const disturb of [
-      () => drvm.call('process.migrate', { pid, to: 'node3', requestKey: 'forking' }),
-      () => drvm.runScript('service restart pm'),
-      ...[1, 2, 0].map((to) => () => drvm.call('home.move', { to, requestKey: `forking-${to}` })),
-      () => drvm.call('file.write', { path: '/tmp/enough' }),
-    ]) {
-      const before = await printed();
-      await drvm.until(async () => (await printed()) > before + 20);
-      await disturb();
-    }
-    const lines = (await drvm.outputOf(pid)).stdout.trim().split('\n');
-    expect(lines).toEqual(lines.map((_line, at) => String(at + 1)));
-    expect(await drvm.call('process.list', {})).toEqual([]);
-  }, 120_000);
+  labTest(
+    'a shell forks away from home without a pause, while it moves, home moves, and PM begins anew',
+    async () => {
+      const script = 'i=0; until [ -e /tmp/enough ]; do i=$( (echo $((i+1))) ); (echo $i) || exit; done';
+      const pid = await drvm.startScript(script, 'node2');
+      const printed = async () => (await drvm.call('process.output', { pid })).nextOffset;
+      for (const disturb of [
+        () => drvm.call('process.migrate', { pid, to: 'node3', requestKey: 'forking' }),
+        () => drvm.runScript('service restart pm'),
+        ...[1, 2, 0].map((to) => () => drvm.call('home.move', { to, requestKey: `forking-${to}` })),
+        () => drvm.call('file.write', { path: '/tmp/enough' }),
+      ]) {
+        const before = await printed();
+        await drvm.until(async () => (await printed()) > before + 20);
+        await disturb();
+      }
+      const lines = (await drvm.outputOf(pid)).stdout.trim().split('\n');
+      expect(lines).toEqual(lines.map((_line, at) => String(at + 1)));
+      expect(await drvm.call('process.list', {})).toEqual([]);
+    },
+    120_000,
+  );
 
   test('the same request key starts once', async () => {
     const start = () =>

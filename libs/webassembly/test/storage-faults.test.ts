@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ContainerSpec, UNVERSIONED } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { labDescribe, labTest } from '../../../test/support/lab.js';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 
 const TIMEOUT_MS = 120_000;
@@ -168,7 +169,7 @@ describe('a cold start with replicas', () => {
     TIMEOUT_MS,
   );
 
-  test(
+  labTest(
     'the replica takes over from a rolled-back primary, although the third disk is empty',
     async () => {
       const { primary } = await roles();
@@ -201,7 +202,7 @@ describe('a cold start with replicas', () => {
   );
 });
 
-describe('a cold start with an outdated replica', () => {
+labDescribe('a cold start with an outdated replica', () => {
   useDrvm({ nodes: 3, replicas: 2 });
 
   test(
@@ -254,7 +255,7 @@ describe('damage with replicas', () => {
     TIMEOUT_MS,
   );
 
-  test(
+  labTest(
     'a move of the primary onto its replica carries the right bytes, and a whole journal',
     async () => {
       const { primary, replica } = await roles();
@@ -284,7 +285,7 @@ describe('damage with replicas', () => {
   );
 });
 
-describe('the scrub', () => {
+labDescribe('the scrub', () => {
   useDrvm({ nodes: 3, replicas: 2, scrubRestMs: 300 });
 
   test.each(['primary', 'replica'] as const)(

@@ -14,6 +14,7 @@ import { DVOS_MEMORY_MIB } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm } from '../../../test/conformance/drvm.js';
 import { cCompiler, moduleOfC } from '../../../test/support/c-program.js';
+import { labDescribe, labTest } from '../../../test/support/lab.js';
 import { walker } from './programs.js';
 
 const MIB = 1_048_576;
@@ -105,17 +106,21 @@ describe('a suspended DRVM', () => {
     await drvm.until(() => imageOn(0) === '');
   }, 90_000);
 
-  test('loses no process of a shell that forks all the time', async () => {
-    const count = 'n=0; until [ -e /go ]; do n=$(expr $n + 1); echo $n; done > /counted';
-    const pid = await startScript(`on node2 sh -c '${count}'; seq $(wc -l < /counted) | cmp - /counted`);
-    for (let round = 0; round < 3; round++) {
-      const size = Math.max(0, await sizeOf('/counted'));
-      await drvm.until(async () => (await sizeOf('/counted')) > size);
-      await suspend();
-      await restart();
-    }
-    expect(await finish(pid)).toMatchObject({ stdout: '', exit: { exitCode: 0 } });
-  }, 90_000);
+  labTest(
+    'loses no process of a shell that forks all the time',
+    async () => {
+      const count = 'n=0; until [ -e /go ]; do n=$(expr $n + 1); echo $n; done > /counted';
+      const pid = await startScript(`on node2 sh -c '${count}'; seq $(wc -l < /counted) | cmp - /counted`);
+      for (let round = 0; round < 3; round++) {
+        const size = Math.max(0, await sizeOf('/counted'));
+        await drvm.until(async () => (await sizeOf('/counted')) > size);
+        await suspend();
+        await restart();
+      }
+      expect(await finish(pid)).toMatchObject({ stdout: '', exit: { exitCode: 0 } });
+    },
+    90_000,
+  );
 
   (compiler === null ? test.skip : test)(
     'delivers each message that was in flight once, and keeps locks and groups',
@@ -300,7 +305,7 @@ describe('a suspended DRVM', () => {
   }, 90_000);
 });
 
-describe('a suspended DRVM with replicas', () => {
+labDescribe('a suspended DRVM with replicas', () => {
   const isProtected = () => drvm.containers[primary()]!.status().followers?.indexes.length === 1;
 
   beforeAll(async () => {

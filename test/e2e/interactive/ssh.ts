@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import { freePort } from '../../support/ports.js';
 import { addPerson, attempt, begin, rest, run, SLOW_MS } from './site.js';
 
@@ -103,7 +104,7 @@ export function sshTests() {
     server.kill();
   });
 
-  test('frees what a client leaves behind when it is killed in the middle of a transfer', async () => {
+  labTest('frees what a client leaves behind when it is killed in the middle of a transfer', async () => {
     const clients = [
       'ssh lab@drvs yes | (head -1; sleep 99)',
       // Its input fills every buffer first.
@@ -142,13 +143,15 @@ export function sshTests() {
     await session.shows('in');
     await remove(name, key);
     expect(await session.ended).toMatchObject({ code: 255, stderr: expect.stringContaining(cause) });
-    const { pid } = (await rest('GET', 'drvms/lab/processes')).items.find(
-      ({ command }) => command === `login (${name})`,
-    );
-    await rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'TERM' });
+    const login = async () =>
+      (await stack.list('drvms/lab/processes')).find(({ command }) => command === `login (${name})`);
+    // A person who only lost a key keeps the login.
+    if (name === 'key')
+      await rest('POST', `drvms/lab/processes/${(await login()).pid}/kill`, { signal: 'TERM' });
+    await eventually('the login ends', async () => !(await login()));
   });
 
-  test('refuses the 33rd connection of a person', async () => {
+  labTest('refuses the 33rd connection of a person', async () => {
     await rest('PUT', 'drvms/lab/shares/beto', { access: 'use' });
     const open = Array.from({ length: 32 }, () => begin(`ssh lab@drvs 'echo in; cat'`, 'beto'));
     await Promise.all(open.map(({ shows }) => shows('in')));

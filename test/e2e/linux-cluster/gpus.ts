@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { expect } from '@jest/globals';
 import { operate, succeed } from '../../support/drvm-files.js';
 import { symlink, tarOf } from '../../support/image-archives.js';
+import { labTestWith } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { words } from '../../support/stack.js';
 import { exitOf, prints, SLOW_MS, sh, stack, start, succeeded } from './lab.js';
@@ -22,7 +23,7 @@ const create = (more) =>
 
 /** They need nodes without a DRVM, and leave them so. */
 export function gpuTests() {
-  testWith('cc')(
+  labTestWith('cc')(
     'an attached GPU is at its usual paths and pins new tasks, a policy keeps it for jobs, and a detach closes it',
     async () => {
       await create({ nodes: ['node1', 'node2'] });
@@ -75,7 +76,7 @@ export function gpuTests() {
     SLOW_MS,
   );
 
-  testWith('busybox')(
+  labTestWith('busybox')(
     'an image gets the driver’s files, also below one of its links',
     async () => {
       const archive = `${stack.data}/cuda.tar`;

@@ -14,6 +14,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { operate, succeed } from '../../support/drvm-files.js';
 import { digestOf, ociLayout, symlink, tarOf } from '../../support/image-archives.js';
+import { labTest } from '../../support/lab.js';
 import { scopeOf } from '../../support/linux-host.js';
 import { freePort } from '../../support/ports.js';
 import { describeWith } from '../../support/requirements.js';
@@ -141,7 +142,7 @@ export const imageTests = () =>
       );
     });
 
-    it('are not stored when a build fails or grows too large', async () => {
+    labTest('are not stored when a build fails or grows too large', async () => {
       await leavesNothing(
         async () => (await build(['echo why; exit 3', 'true'])).error.message,
         'command 1 of the build failed: exit code 3, after: why',
@@ -166,7 +167,7 @@ export const imageTests = () =>
       });
     });
 
-    it('are the read-only root of tasks, with their environment, also through a migration', async () => {
+    labTest('are the read-only root of tasks, with their environment, also through a migration', async () => {
       await succeed(stack, 'drvms', {
         name: 'lab',
         tenant,
@@ -190,7 +191,7 @@ export const imageTests = () =>
       );
     });
 
-    it('come back with a backup, into an empty pool and after their deletion', async () => {
+    labTest('come back with a backup, into an empty pool and after their deletion', async () => {
       const { id } = await succeed(stack, 'backups', { drvm: 'lab' });
       const { digest } = await imageOf('tools');
       const images = async () =>

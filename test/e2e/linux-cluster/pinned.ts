@@ -117,13 +117,15 @@ export function pinnedTests() {
       await Promise.all(['free', 'pinned', 'again'].map(expectUnharmed));
     });
 
-    test('`down` ends the pinned tasks only with --yes, and a damaged checkpoint costs only its task', async () => {
-      const damaged = await count('damaged');
+    test('`down` names the pinned tasks, and ends none', async () => {
       const refused = await drvs(`down --data ${stack.data}`);
       expect(refused.code).toBe(1);
       expect(refused.stderr).toContain(`process ${pinned} (python3 counter.py pinned backlog) on node4: `);
-      await Promise.all(['free', 'pinned', 'again', 'damaged'].map(expectUnharmed));
+      await Promise.all(['free', 'pinned', 'again'].map(expectUnharmed));
+    });
 
+    labTest('`down --yes` ends the pinned tasks, and a damaged checkpoint costs only its task', async () => {
+      const damaged = await count('damaged');
       const said = (await drvs(`down --yes --data ${stack.data}`)).stderr;
       expect(said).toContain(`process ${pinned} of mixed (python3 counter.py pinned backlog) on node4`);
       expect(said).toMatch(new RegExp(`process ${restarting} of mixed .* starts again at the next`));

@@ -1,10 +1,12 @@
 // A linux DRVM as its user sees it.
+
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { unzipSync } from 'fflate';
+import { scaled } from '../../support/lab.js';
 import { signalTask, supervisorPidOf } from '../../support/linux-stack.js';
 import { words } from '../../support/stack.js';
 import {
@@ -224,10 +226,11 @@ export function runTests() {
     await kill(neighbour.pid);
   });
 
-  test.each([
+  const supervisors = [
     ['another node', async () => (await otherNodes())[0]],
     ['the primary', primaryNode],
-  ])(
+  ];
+  test.each(scaled({ ci: supervisors.slice(1), lab: supervisors }))(
     'ends or restarts the tasks of a killed supervisor on %s, and never runs two copies',
     async (_, choose) => {
       const node = await choose();

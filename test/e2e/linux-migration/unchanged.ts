@@ -1,10 +1,12 @@
 // A moved task behaves as if it had only been slow, or it is not moved. The cases are the table in the manual.
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, it } from '@jest/globals';
 import { readTaskJournal } from '../../../libs/dvos/src/supervisor/state/task-journal.js';
 import { putFile } from '../../support/drvm-files.js';
+import { labTest, scaled } from '../../support/lab.js';
 import { ROOT } from '../../support/stack.js';
 
 const GUESTS = join(ROOT, 'test/e2e/programs/moves');
@@ -32,7 +34,7 @@ const OBSTACLES = {
   ],
   unix_connection: ['a Unix socket connection to another task', /another task by a Unix socket/],
 };
-/** Tested in conformance/linux-network.test.ts, linux-identity.test.ts, linux-pool.test.ts and linux-isolation.test.ts. */
+/** Tested in conformance/linux-network.test.ts, linux-identity.test.ts, linux-pool.lab.test.ts and linux-isolation.test.ts. */
 const OTHER_OBSTACLES = [
   'a TCP connection to a host outside the DRVM',
   'memory shared with another task through a file, on a network pool',
@@ -116,7 +118,7 @@ export function unchangedTests(lab) {
     await move(features.pid, 'node2');
     // Its only lock is in its own /tmp.
     expect(await lastMoveOf(features.pid)).not.toContain('frozen');
-    for (const kind of ['flock', 'lockf']) {
+    for (const kind of scaled({ ci: ['lockf'], lab: ['flock', 'lockf'] })) {
       const tasks = await startLocked(kind, kind);
       await move(tasks.holder, 'node2');
       expect(await lastMoveOf(tasks.holder)).toContain('other tasks frozen');
@@ -127,7 +129,7 @@ export function unchangedTests(lab) {
     await expectAllOk(features, 25);
   });
 
-  it('neither cuts a wait short nor makes it endless with periodic checkpoints', async () => {
+  labTest('neither cuts a wait short nor makes it endless with periodic checkpoints', async () => {
     const every = { checkpointEverySeconds: 1 };
     const endless = await startCases('node1', ['waits.py', 'endless', 'endless'], every);
     const since = Date.now();
@@ -141,7 +143,8 @@ export function unchangedTests(lab) {
 
   it('leaves a task that would be harmed where it is, and says why', async () => {
     const peer = await startCases('node1', ['obstacles.py', 'peer', 'peer']);
-    for (const [name, [, reason]] of Object.entries(OBSTACLES)) {
+    for (const name of scaled({ ci: ['listing', 'shared_deleted_file'], lab: Object.keys(OBSTACLES) })) {
+      const [, reason] = OBSTACLES[name];
       const task = await startCases('node1', ['obstacles.py', name, name]);
       expect((await tryMove(task.pid, 'node2')).error?.message).toMatch(reason);
       expect(await row(task.pid)).toMatchObject({ node: 'node1', pinned: expect.stringMatching(reason) });

@@ -94,7 +94,7 @@ export function applicationJobTests() {
     await expect(ask('board')).rejects.toThrow('there is no application board');
   });
 
-  test('that never listens gives its room back', async () => {
+  labTest('that never listens gives its room back', async () => {
     await add('deaf', 'sleep 3000', '--start-within', '1s');
     expect((await cli('ana', 'app', 'open', 'lab', 'deaf', '--memory', '50Mi')).stderr).toContain(
       'has not accepted a connection in 1 s',

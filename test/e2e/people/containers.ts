@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, jest, test } from '@jest/globals';
-import { testWith } from '../../support/requirements.js';
+import { labTest, labTestWith } from '../../support/lab.js';
 import { busyboxSif, sifOf, withBusybox } from '../../support/sif.js';
 import { folder, run, SLOW_MS, stack } from '../interactive/site.js';
 import {
@@ -115,7 +115,7 @@ export function containerTests() {
     expect(await outputOf('ana', id)).toBe('ready\none\nown\ngiven\ntwo\n');
   });
 
-  test('a job returns to its container if that cannot follow', async () => {
+  labTest('a job returns to its container if that cannot follow', async () => {
     const script = `mkfifo pipe; exec 3<>pipe; touch piped; ${gate('return')}`;
     const neighbour = await start('ana', script);
     const inside = `until [ -e piped ]; do sleep 0.1; done; exec 3<>pipe; echo ready; ${gate('return')}`;
@@ -129,7 +129,7 @@ export function containerTests() {
     await untilJob(id, { state: 'COMPLETED' });
   });
 
-  testWith('identity-programs')(
+  labTestWith('identity-programs')(
     'a musl program keeps its device numbers and times when its container moves',
     async () => {
       const build = `musl-gcc '${join(import.meta.dirname, '../programs/moves/same-file.c')}' -o root/bin/same-file
@@ -162,7 +162,7 @@ export function containerTests() {
     );
   });
 
-  test('one of the department’s images runs too', async () => {
+  labTest('one of the department’s images runs too', async () => {
     writeFileSync(
       join(folder, 'tools.tar'),
       withBusybox('imported', 'rm -r root/.singularity.d; tar -cf result -C root .'),

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, globSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import { attempt, rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import {
   cli,
@@ -154,7 +155,7 @@ export function diskTests() {
     await rest('PUT', 'drvms/lab/accounts/ana/disk-limit', { limitMiB: null });
   });
 
-  test('a writer to the file of a colleague stops at that colleague’s limit', async () => {
+  labTest('a writer to the file of a colleague stops at that colleague’s limit', async () => {
     await run("ssh lab@drvs 'umask 002; touch /home/shared/common'", 'beto');
     await rest('PUT', 'drvms/lab/accounts/beto/disk-limit', { limitMiB: 10 });
     const job = await submit(

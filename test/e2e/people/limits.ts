@@ -118,7 +118,7 @@ print(count, 'are open'); count == 384 and input()`;
     await expectBetoWorks('output');
   });
 
-  test('while ana forks in several tasks, and keeps the CPUs busy', async () => {
+  labTest('while ana forks in several tasks, and keeps the CPUs busy', async () => {
     const { id } = await rest('GET', 'drvms/lab');
     for (const node of NODES) requirePidsLimit(supervisorPidOf(stack, node, id), 2_000);
     const bomb = `exec perl -e '$| = 1; select undef, undef, undef, 0.1 until -e "/home/shared/bomb.open";
@@ -142,7 +142,7 @@ print(count, 'are open'); count == 384 and input()`;
     await expectBetoWorks('memory');
   });
 
-  test('while ana opens pseudo-terminals in a task that has moved', async () => {
+  labTest('while ana opens pseudo-terminals in a task that has moved', async () => {
     const program = `
 import os, time
 while not os.path.exists('/home/shared/terminals.open'): time.sleep(0.1)

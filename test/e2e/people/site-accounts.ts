@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync } from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { expectApplicationMoves } from '../../support/applications.js';
-import { labTestWith } from '../../support/lab.js';
+import { labTest, labTestWith } from '../../support/lab.js';
 import { rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { remappingTests } from './identity-changes.js';
 import {
@@ -129,41 +129,47 @@ export function siteAccountTests() {
     await untilJob(id, { state: 'CANCELLED' });
   });
 
-  test('a job moves and is suspended with open, deleted and group files, and a lock keeps a task in place', async () => {
-    const id = await submit(
-      'ana',
-      '--mem=60',
-      `exec 3<of-group 4>kept 5<>gone; rm gone; echo ready; ${gate('site')}; cat <&3 >&4; cat kept; id -Gn | wc -w`,
-    );
-    await untilOutput('ana', id, /ready/);
-    await move(await taskOf(id));
-    await drvs('drvm suspend lab');
-    await drvs('drvm resume lab');
-    const locker = await start('ana', `exec 3>lock; flock 3; echo locked; ${gate('site')}`);
-    await until('it has the lock', () => printed('ana', locker.pid));
-    await expect(move(locker)).rejects.toThrow(`/home/${ANA}/lock`);
-    await open('site');
-    await ended(locker.pid);
-    await untilJob(id, { state: 'COMPLETED' });
-    expect(await outputOf('ana', id)).toBe('ready\ntable\n3\n');
-  });
+  labTest(
+    'a job moves and is suspended with open, deleted and group files, and a lock keeps a task in place',
+    async () => {
+      const id = await submit(
+        'ana',
+        '--mem=60',
+        `exec 3<of-group 4>kept 5<>gone; rm gone; echo ready; ${gate('site')}; cat <&3 >&4; cat kept; id -Gn | wc -w`,
+      );
+      await untilOutput('ana', id, /ready/);
+      await move(await taskOf(id));
+      await drvs('drvm suspend lab');
+      await drvs('drvm resume lab');
+      const locker = await start('ana', `exec 3>lock; flock 3; echo locked; ${gate('site')}`);
+      await until('it has the lock', () => printed('ana', locker.pid));
+      await expect(move(locker)).rejects.toThrow(`/home/${ANA}/lock`);
+      await open('site');
+      await ended(locker.pid);
+      await untilJob(id, { state: 'COMPLETED' });
+      expect(await outputOf('ana', id)).toBe('ready\ntable\n3\n');
+    },
+  );
 
-  test('a socket, a watch and a FIFO in the home move, unless a process of the host has the FIFO', async () => {
-    const program = `import ctypes, os, socket, sys
+  labTest(
+    'a socket, a watch and a FIFO in the home move, unless a process of the host has the FIFO',
+    async () => {
+      const program = `import ctypes, os, socket, sys
 os.mkdir('run'); os.mkdir('watched'); os.mkfifo('run/fifo'); fifo = os.open('run/fifo', os.O_RDWR); os.write(fifo, b'unread')
 server = socket.socket(socket.AF_UNIX); server.bind('run/socket'); server.listen()
 libc = ctypes.CDLL(None); watch = libc.inotify_init(); libc.inotify_add_watch(watch, b'watched', 0x100)
 print('ready', flush=True); os.read(watch, 99)
 socket.socket(socket.AF_UNIX).connect('run/socket'); print(os.read(fifo, 99).decode())`;
-    const task = await start('ana', `/usr/bin/python3 -c "${program}"`);
-    await until('it is ready', () => printed('ana', task.pid));
-    const fifo = openSync(`${homes}/${ANA}/run/fifo`, 'r+');
-    await expect(move(task).finally(() => closeSync(fifo))).rejects.toThrow('shares the FIFO');
-    await move(task);
-    onHost(`touch ${ANA}/watched/new`);
-    await ended(task.pid);
-    expect(await printed('ana', task.pid)).toBe('ready\nunread\n');
-  });
+      const task = await start('ana', `/usr/bin/python3 -c "${program}"`);
+      await until('it is ready', () => printed('ana', task.pid));
+      const fifo = openSync(`${homes}/${ANA}/run/fifo`, 'r+');
+      await expect(move(task).finally(() => closeSync(fifo))).rejects.toThrow('shares the FIFO');
+      await move(task);
+      onHost(`touch ${ANA}/watched/new`);
+      await ended(task.pid);
+      expect(await printed('ana', task.pid)).toBe('ready\nunread\n');
+    },
+  );
 
   labTestWith('chromium', 'conda')('VS Code watches the home through two moves', () =>
     expectApplicationMoves('vscode', {

@@ -220,47 +220,51 @@ export function departmentTests() {
     expect(await shared.getByRole('link').allTextContents()).toEqual(['tesis', 'Files', 'History']);
   }, 120_000);
 
-  it('leads a department from nothing to a program of its own', async () => {
-    await deleteDrvms('aula');
-    await create('tenants', { name: 'fisica', quota: { cpu: 5, memoryMiB: 4096, diskGiB: 20 } });
-    const page = await open(await createUser('fabio', 'tenant-admin', 'fisica'));
-    const steps = page.getByRole('region', { name: 'Getting started' });
-    await steps.waitFor();
-    await keepScreenshot(page, 'first-steps-light-en');
-    expect(await axeViolations(page)).toEqual([]);
-    await steps.getByRole('link', { name: 'Create a DRVM' }).click();
-    await page.getByRole('textbox', { name: 'Name' }).fill('lab');
-    await page.getByRole('textbox', { name: 'CPU' }).fill('100m');
-    await page.getByRole('textbox', { name: 'Memory' }).fill('192');
-    await page.getByRole('textbox', { name: 'Disk' }).fill('500 MB');
-    await page.getByText('Advanced settings').click();
-    await page.getByRole('textbox', { name: 'Number of nodes' }).fill('1');
-    const quota = page.getByRole('region', { name: 'Department quota' });
-    await quota.getByText(/0.1 \/ 5 vCPU/).waitFor();
-    await page.getByRole('row', { name: /^node\d 0\.1 vCPU/ }).waitFor();
-    await keepScreenshot(page, 'new-drvm-light-en');
-    await page.getByRole('button', { name: 'Create', exact: true }).click();
-    await page.waitForURL(/\/drvms\/lab\?id=/);
-    await eventually(
-      'lab runs',
-      async () => (await stack.rest<{ state: string }>('GET', 'drvms/lab')).body.state === 'running',
-    );
-    await page.getByRole('button', { name: 'Run a program' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Program').fill('/bin/hello');
-    await dialog.getByRole('button', { name: 'Run a program' }).click();
-    await dialog.waitFor({ state: 'hidden' });
-    await page.getByText('exit code 0').waitFor();
-    await visit(page, stack.url);
-    await steps.getByText('Create a DRVM · done').waitFor();
-    await steps.getByRole('button', { name: 'Dismiss this guide' }).click();
-    await page.reload();
-    await untilHydrated(page);
-    await page.getByRole('heading', { name: 'Cluster' }).waitFor();
-    expect(await steps.count()).toBe(0);
-    await page.getByRole('link', { name: 'Enter kiosk mode' }).click();
-    await page.getByRole('navigation', { name: 'Main navigation' }).waitFor({ state: 'hidden' });
-    await page.getByRole('link', { name: 'Exit kiosk mode' }).click();
-    await page.getByRole('navigation', { name: 'Main navigation' }).waitFor();
-  }, 240_000);
+  labTest(
+    'leads a department from nothing to a program of its own',
+    async () => {
+      await deleteDrvms('aula');
+      await create('tenants', { name: 'fisica', quota: { cpu: 5, memoryMiB: 4096, diskGiB: 20 } });
+      const page = await open(await createUser('fabio', 'tenant-admin', 'fisica'));
+      const steps = page.getByRole('region', { name: 'Getting started' });
+      await steps.waitFor();
+      await keepScreenshot(page, 'first-steps-light-en');
+      expect(await axeViolations(page)).toEqual([]);
+      await steps.getByRole('link', { name: 'Create a DRVM' }).click();
+      await page.getByRole('textbox', { name: 'Name' }).fill('lab');
+      await page.getByRole('textbox', { name: 'CPU' }).fill('100m');
+      await page.getByRole('textbox', { name: 'Memory' }).fill('192');
+      await page.getByRole('textbox', { name: 'Disk' }).fill('500 MB');
+      await page.getByText('Advanced settings').click();
+      await page.getByRole('textbox', { name: 'Number of nodes' }).fill('1');
+      const quota = page.getByRole('region', { name: 'Department quota' });
+      await quota.getByText(/0.1 \/ 5 vCPU/).waitFor();
+      await page.getByRole('row', { name: /^node\d 0\.1 vCPU/ }).waitFor();
+      await keepScreenshot(page, 'new-drvm-light-en');
+      await page.getByRole('button', { name: 'Create', exact: true }).click();
+      await page.waitForURL(/\/drvms\/lab\?id=/);
+      await eventually(
+        'lab runs',
+        async () => (await stack.rest<{ state: string }>('GET', 'drvms/lab')).body.state === 'running',
+      );
+      await page.getByRole('button', { name: 'Run a program' }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('Program').fill('/bin/hello');
+      await dialog.getByRole('button', { name: 'Run a program' }).click();
+      await dialog.waitFor({ state: 'hidden' });
+      await page.getByText('exit code 0').waitFor();
+      await visit(page, stack.url);
+      await steps.getByText('Create a DRVM · done').waitFor();
+      await steps.getByRole('button', { name: 'Dismiss this guide' }).click();
+      await page.reload();
+      await untilHydrated(page);
+      await page.getByRole('heading', { name: 'Cluster' }).waitFor();
+      expect(await steps.count()).toBe(0);
+      await page.getByRole('link', { name: 'Enter kiosk mode' }).click();
+      await page.getByRole('navigation', { name: 'Main navigation' }).waitFor({ state: 'hidden' });
+      await page.getByRole('link', { name: 'Exit kiosk mode' }).click();
+      await page.getByRole('navigation', { name: 'Main navigation' }).waitFor();
+    },
+    240_000,
+  );
 }

@@ -260,47 +260,51 @@ export function programTests() {
     90_000,
   );
 
-  it('joins a console, which goes on as it was after the page was left', async () => {
-    await stack.rest('POST', 'drvms/aula/consoles', { command: ['/bin/cat'] });
-    const page = await open(member, '/drvms/aula');
-    await page.getByRole('link', { name: 'Consoles' }).click();
-    const join = async () => {
-      await page.getByRole('tab', { name: /cat/ }).click();
-      await page.locator('[role=status][data-state=live]').waitFor();
-    };
-    const screen = page.locator('.xterm-rows');
-    const shows = (text: string) => screen.getByText(text).first().waitFor();
-    await join();
-    await page.keyboard.type('buen día\n');
-    await shows('buen día');
-    await keepScreenshot(page, 'console-light-en');
+  labTest(
+    'joins a console, which goes on as it was after the page was left',
+    async () => {
+      await stack.rest('POST', 'drvms/aula/consoles', { command: ['/bin/cat'] });
+      const page = await open(member, '/drvms/aula');
+      await page.getByRole('link', { name: 'Consoles' }).click();
+      const join = async () => {
+        await page.getByRole('tab', { name: /cat/ }).click();
+        await page.locator('[role=status][data-state=live]').waitFor();
+      };
+      const screen = page.locator('.xterm-rows');
+      const shows = (text: string) => screen.getByText(text).first().waitFor();
+      await join();
+      await page.keyboard.type('buen día\n');
+      await shows('buen día');
+      await keepScreenshot(page, 'console-light-en');
 
-    await page.reload();
-    await untilHydrated(page);
-    await join();
-    await shows('buen día');
-    const paste = () =>
-      page.evaluate(`{
+      await page.reload();
+      await untilHydrated(page);
+      await join();
+      await shows('buen día');
+      const paste = () =>
+        page.evaluate(`{
         const clipboardData = new DataTransfer();
         clipboardData.setData('text/plain', 'first\\nsecond\\n');
         const event = new ClipboardEvent('paste', { clipboardData, bubbles: true, cancelable: true });
         document.querySelector('.xterm-helper-textarea').dispatchEvent(event);
       }`);
-    const dialog = page.getByRole('dialog');
-    await paste();
-    await dialog.getByRole('button', { name: 'Cancel' }).click();
-    await dialog.waitFor({ state: 'hidden' });
-    await paste();
-    await dialog.getByText('Paste 2 lines that will run immediately?').waitFor();
-    await dialog.getByRole('button', { name: 'Paste' }).click();
-    await shows('second');
-    await page.getByRole('switch', { name: 'Screen reader mode' }).click();
-    expect(await axeViolations(page)).toEqual([]);
-    await page.emulateMedia({ colorScheme: 'dark' });
-    await keepScreenshot(page, 'console-dark-en');
-    await page.emulateMedia({ colorScheme: null });
-    await page.getByRole('button', { name: 'Close console' }).click();
-    await page.getByRole('dialog').getByRole('button', { name: 'Close console' }).click();
-    await page.locator('[role=status][data-state=ended]').waitFor();
-  }, 90_000);
+      const dialog = page.getByRole('dialog');
+      await paste();
+      await dialog.getByRole('button', { name: 'Cancel' }).click();
+      await dialog.waitFor({ state: 'hidden' });
+      await paste();
+      await dialog.getByText('Paste 2 lines that will run immediately?').waitFor();
+      await dialog.getByRole('button', { name: 'Paste' }).click();
+      await shows('second');
+      await page.getByRole('switch', { name: 'Screen reader mode' }).click();
+      expect(await axeViolations(page)).toEqual([]);
+      await page.emulateMedia({ colorScheme: 'dark' });
+      await keepScreenshot(page, 'console-dark-en');
+      await page.emulateMedia({ colorScheme: null });
+      await page.getByRole('button', { name: 'Close console' }).click();
+      await page.getByRole('dialog').getByRole('button', { name: 'Close console' }).click();
+      await page.locator('[role=status][data-state=ended]').waitFor();
+    },
+    90_000,
+  );
 }

@@ -41,26 +41,30 @@ export function screenTests() {
     60_000,
   );
 
-  it('speaks Spanish, on a phone, in the dark', async () => {
-    await using context = await contextOf(supra, {
-      locale: 'es-AR',
-      colorScheme: 'dark',
-      viewport: { width: 390, height: 844 },
-      isMobile: true,
-    });
-    const page = await context.newPage();
-    await page.goto(stack.url);
-    await page.getByRole('heading', { name: 'Clúster' }).waitFor();
-    await page.getByText('en vivo', { exact: true }).waitFor();
-    await keepScreenshot(page, 'cluster-dark-es-phone');
-    expect(await axeViolations(page)).toEqual([]);
-    await navigate(page, `${stack.url}/drvms/aula`);
-    await page.getByRole('heading', { name: 'Procesos' }).waitFor();
-    await page.locator('tr[data-pid]').first().waitFor();
-    await hasArrived(page);
-    await keepScreenshot(page, 'drvm-dark-es-phone');
-    expect(await axeViolations(page)).toEqual([]);
-  }, 60_000);
+  labTest(
+    'speaks Spanish, on a phone, in the dark',
+    async () => {
+      await using context = await contextOf(supra, {
+        locale: 'es-AR',
+        colorScheme: 'dark',
+        viewport: { width: 390, height: 844 },
+        isMobile: true,
+      });
+      const page = await context.newPage();
+      await page.goto(stack.url);
+      await page.getByRole('heading', { name: 'Clúster' }).waitFor();
+      await page.getByText('en vivo', { exact: true }).waitFor();
+      await keepScreenshot(page, 'cluster-dark-es-phone');
+      expect(await axeViolations(page)).toEqual([]);
+      await navigate(page, `${stack.url}/drvms/aula`);
+      await page.getByRole('heading', { name: 'Procesos' }).waitFor();
+      await page.locator('tr[data-pid]').first().waitFor();
+      await hasArrived(page);
+      await keepScreenshot(page, 'drvm-dark-es-phone');
+      expect(await axeViolations(page)).toEqual([]);
+    },
+    60_000,
+  );
 
   labTest(
     'is walked through by keys alone',

@@ -2,7 +2,6 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { succeed } from '../../support/drvm-files.js';
-import { scaled } from '../../support/lab.js';
 import { pythonSif } from '../../support/sif.js';
 import { addPerson, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { createDrvm, type Drvm, NODES, print, tally } from './drvm.js';
@@ -134,11 +133,7 @@ async function runBatch(drvm: Drvm, batch: Session[]) {
 }
 
 /** `isOnViews` needs `setUpPoolViews`. */
-export function differentialTests({
-  count = scaled({ ci: 8, lab: 500 }),
-  isPersonal = false,
-  isOnViews = false,
-} = {}) {
+export function differentialTests({ count = 500, isPersonal = false, isOnViews = false } = {}) {
   const sessions = chosenSessions(count, isOnViews);
   const batches = batchesOf(sessions);
   let drvms: Drvm[] = [];

@@ -70,7 +70,7 @@ export function withoutAgentTests() {
     expect(await press()).toEqual({ disk: 3, memory: 0 });
   });
 
-  test('fails a restart whose boot fails, and boots once the cause is gone', async () => {
+  labTest('fails a restart whose boot fails, and boots once the cause is gone', async () => {
     const [disk] = globSync(`${stack.data}/pool/drvms/${(await show()).id}/home/*.qcow2`);
     renameSync(disk, `${disk}.away`);
     await expect(drvs('guest restart lab --force')).rejects.toThrow('its boot failed: its disk is missing');

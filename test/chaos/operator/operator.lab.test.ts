@@ -8,7 +8,6 @@ import { afterAll, expect } from '@jest/globals';
 import fc from 'fast-check';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { isInstalled } from '../../support/installed-programs.js';
-import { scaled } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { Site } from '../../support/site.js';
 import { eventually, ROOT } from '../../support/stack.js';
@@ -24,19 +23,13 @@ const HAS_BALLAST = process.env.CHAOS_EXTENTS === '1';
 const RECOVERY_TIMEOUT_MS = 180_000;
 const ACTIONS = { ...COMMANDS, ...PROCEDURES };
 /** Without CHAOS_MINUTES. Where an order is given, the writers must be alive when the action begins. */
-const SHORT_RUN = scaled({
-  ci: {
-    drain: { order: 'after', fault: 'wiped disk', drvm: 'replicated', role: 'primary' },
-    'suspend and resume': { order: 'after', fault: 'blackout', drvm: 'plain' },
-  },
-  lab: {
-    drain: { order: 'after' },
-    'suspend and resume': { order: 'after' },
-    'suspend and drain': {},
-    'lease end, backup and restore': {},
-    'database restore': {},
-  },
-});
+const SHORT_RUN = {
+  drain: { order: 'after' },
+  'suspend and resume': { order: 'after' },
+  'suspend and drain': {},
+  'lease end, backup and restore': {},
+  'database restore': {},
+};
 const HAS_LEDGER = process.getuid?.() === 0 && ['cc', 'debian-sources', 'numpy'].every(isInstalled);
 
 let site: Site;
