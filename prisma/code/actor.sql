@@ -51,6 +51,7 @@ CREATE FUNCTION grants_of(person UUID) RETURNS TABLE ("id" UUID, "access" TEXT) 
   UNION ALL SELECT s."drvm_id", s."access" FROM "drvm_share" s WHERE s."user_id" = person
   UNION ALL SELECT s."drvm_id", s."access" FROM "group_member" m JOIN "drvm_share" s USING ("group_id")
     WHERE m."user_id" = person
+      AND NOT EXISTS (SELECT FROM "former_teammate" f WHERE f."user_id" = person AND f."drvm_id" = s."drvm_id")
   UNION ALL SELECT s."drvm_id", CASE t."role" WHEN 'teacher' THEN 'use' ELSE 'view' END
     FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person AND s."drvm_id" IS NOT NULL
 $$;
@@ -81,6 +82,7 @@ CREATE TRIGGER "access_announced" AFTER UPDATE OF "is_private", "owner_id" ON "d
   FOR EACH ROW EXECUTE FUNCTION announce_access();
 CREATE TRIGGER "access_announced" AFTER INSERT OR UPDATE OR DELETE ON "drvm_share"
   FOR EACH ROW EXECUTE FUNCTION announce_access();
+CREATE TRIGGER "access_announced" AFTER INSERT ON "former_teammate" FOR EACH ROW EXECUTE FUNCTION announce_access();
 CREATE TRIGGER "access_announced" AFTER INSERT OR DELETE ON "group_member"
   FOR EACH ROW EXECUTE FUNCTION announce_access();
 CREATE TRIGGER "access_announced" AFTER INSERT OR UPDATE OR DELETE ON "course_staff"
@@ -169,4 +171,35 @@ BEGIN
       WHERE o."tenant_id" = tenant AND o."private_id" = ANY (ARRAY(SELECT g."id" FROM app_grants() g))
     LIMIT at_most + 1);
   RETURN CASE WHEN cardinality(ids) <= at_most THEN ids END;
+END $$;
+
+-- Remembers the first use of a limited token, because what it has written outlasts it.
+CREATE FUNCTION limited_token_used() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path FROM CURRENT AS $$
+BEGIN
+  INSERT INTO "limited_use" ("drvm_id", "user_id", "access", "is_site")
+    SELECT d."id", u."id", NEW."access", d."request" ->> 'accounts' IS NOT DISTINCT FROM 'site'
+    FROM "drvm" d, "app_user" u
+    WHERE d."id" = NEW."drvm_id" AND u."id" = NEW."created_by_id"
+      -- With personal accounts, a token that was made for another role or department has an account of its own.
+      AND (u."role" = NEW."role" AND u."tenant_id" = NEW."tenant_id" OR coalesce(d."request" ->> 'accounts', 'shared') = 'shared')
+    ON CONFLICT DO NOTHING;
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER "limited_token_used" AFTER UPDATE OF "last_used_at" ON "api_token" FOR EACH ROW
+  WHEN (OLD."last_used_at" IS NULL AND NEW."drvm_id" IS NOT NULL AND NEW."access" <> 'view')
+  EXECUTE FUNCTION limited_token_used();
+
+-- Whether a token that does not manage the DRVM has been able to write to the person's account in it. A shared account is
+-- everybody's, and the home of a site account is the same in all DRVMs.
+CREATE FUNCTION is_account_exposed(drvm UUID, person TEXT) RETURNS BOOLEAN
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path FROM CURRENT AS $$
+DECLARE
+  accounts TEXT := (SELECT coalesce(d."request" ->> 'accounts', 'shared') FROM "drvm" d WHERE d."id" = is_account_exposed.drvm);
+BEGIN
+  RETURN EXISTS (SELECT FROM "limited_use" l
+      WHERE l."drvm_id" = drvm AND l."access" = 'use' AND (l."user_id"::text = person OR accounts = 'shared'))
+    OR accounts = 'site' AND EXISTS (SELECT FROM "limited_use" l
+      WHERE l."is_site" AND l."drvm_id" <> drvm AND l."user_id"::text = person);
 END $$;

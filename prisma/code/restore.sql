@@ -9,10 +9,27 @@ BEGIN
   IF EXISTS (SELECT FROM "database_restore" WHERE "generation" >= seen) THEN RETURN; END IF;
   UPDATE "lease" SET "is_held" = true;
   UPDATE "drvm_tombstone" SET "is_held" = true WHERE "node_id" IS NULL;
+  PERFORM hold_credentials();
   INSERT INTO "event" ("kind", "text") VALUES ('database.restored',
-    'the database was restored: leases, deletions and retention are on hold until `drvs recovery confirm`');
+    'the database was restored: sign-ins, tokens, SSH keys, leases, deletions and retention are on hold until `drvs recovery confirm`');
   PERFORM skip_spec_generations(coalesce(seen, 0));
   INSERT INTO "database_restore" ("generation") VALUES (nextval('"slice_spec_generation"'));
+END $$;
+
+-- Any credential of a restored database may have been withdrawn since. The operator keeps the newest token that was
+-- issued on the API's host, by the first start or by the restore program.
+CREATE FUNCTION hold_credentials() RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+  UPDATE "app_user" SET "is_held" = true;
+  UPDATE "ssh_key" SET "is_held" = true;
+  UPDATE "api_token" SET "is_held" = true WHERE "revoked_at" IS NULL AND "id" IS DISTINCT FROM (
+    SELECT t."id" FROM "api_token" t
+    WHERE t."is_bootstrap" OR t."name" = 'restore' AND t."created_by_id" IS NULL AND t."parent_id" IS NULL
+    ORDER BY t."created_at" DESC LIMIT 1);
+  UPDATE "account_link" SET "revoked_at" = now() WHERE "used_at" IS NULL AND "revoked_at" IS NULL;
+  DELETE FROM "enrolment_token" WHERE "used_at" IS NULL;
+  DELETE FROM "application_session";
+  DELETE FROM "session";
 END $$;
 
 -- Advances the sequence to the clock in microseconds, which it never overtakes by counting, and at least to `seen`. A

@@ -149,6 +149,26 @@ test('a teammate locks nobody out, and a removed student loses access and no fil
   expect(await seen()).toEqual([['lab-a'], ['lab-a'], ['lab-tres']]);
 });
 
+test('a share with a group does not admit a student who has left the team or the course', async () => {
+  const sync = (rows) => enrol(physics, 'duo', `username,team\n${rows}`, { perTeam: true, absent: 'remove' });
+  const names = ['stays', 'moves', 'drops', 'other'];
+  const first = 'stays,A\nmoves,A\ndrops,A\nother,B';
+  await sync(first);
+  (await physics.post('/groups', { name: 'friends', members: ['moves', 'drops'] })).expect(201);
+  for (const path of ['duo-a/shares/group:duo', 'duo-a/shares/group:friends', 'duo-b/shares/group:friends'])
+    (await physics.send('PUT', `/drvms/${path}`, { access: 'use' })).expect(200);
+  const reached = async () => {
+    const rows = await site.database.unrestricted.$queryRaw`
+      SELECT DISTINCT u.name || ' ' || d.name AS pair FROM app_user u, grants_of(u.id) g JOIN drvm d USING (id)
+      WHERE u.name = ANY(${names}) ORDER BY 1`;
+    return rows.map(({ pair }) => pair).join(', ');
+  };
+  await sync('stays,A\nmoves,B\nother,B');
+  expect(await reached()).toBe('moves duo-b, other duo-a, other duo-b, stays duo-a');
+  await sync(first);
+  expect(await reached()).toMatch(/drops duo-a.*moves duo-a/);
+});
+
 describe('a roster', () => {
   const preview = async (text, more = {}) =>
     (await enrol(physics, 'new', text, { dryRun: true, ...more })).rows.map(

@@ -1,6 +1,13 @@
 import type { NewTokenView, Page, Problem, TokenView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { askerFor } from '../../apps/api/src/drvms/state/person.js';
+import { RevokedHostTokens } from '../../apps/api/src/identity/tokens/revoked-host-tokens.js';
+import { recoverAdministrator } from '../../apps/api/src/identity/users/recover-administrator.js';
+import { SshLogins } from '../../apps/api/src/interactive/ssh/ssh-logins.js';
+import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
 import type { AuditView } from '../../apps/api/src/platform/audit/audit.service.js';
+import { CONFIG } from '../../apps/api/src/platform/config/config.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
@@ -168,4 +175,75 @@ describe('signing in', () => {
       expect(await response.json()).toMatchObject({ code: 'InvalidInput', field: 'next' });
     },
   );
+});
+
+test('an account counts as exposed from the first use of a limited token, also after its revocation', async () => {
+  const db = api.app.get(Database).unrestricted;
+  const { session } = await user('lena');
+  const { id: userId, tenantId } = await db.user.findUniqueOrThrow({ where: { name: 'lena' } });
+  const create = (name, accounts) =>
+    db.drvm.create({
+      data: { name, tenantId, dvos: 'mol', state: 'stopped', wantedState: 'stopped', request: { accounts } },
+    });
+  const drvms = [
+    await create('used', 'site'),
+    await create('same-home', 'site'),
+    await create('apart', 'personal'),
+  ];
+  const actor = { userId, tokenId: null, name: 'lena', role: 'tenant-admin', tenantId };
+  const exposed = () =>
+    api.app.get(Database).as(actor, async (tx) => {
+      const names = [];
+      for (const drvm of drvms) if ((await askerFor(tx, actor, drvm)).isAccountExposed) names.push(drvm.name);
+      return names;
+    });
+  const limited = (drvm, access) =>
+    mint(anonymous, { role: undefined, tenant: undefined, drvm, access }, session);
+  const token = await limited('used', 'use');
+  for (const access of ['view', 'manage']) expect(await works(await limited('apart', access))).toBe(true);
+  expect(await exposed()).toEqual([]);
+  expect(await works(token)).toBe(true);
+  (await api.admin.delete(`/tokens/${token.id}`)).expect(204);
+  expect(await exposed()).toEqual(['used', 'same-home']);
+});
+
+test.each([false, true])(
+  'a restore puts users and credentials on hold, and its confirmation keeps the credentials: %s',
+  async (keepCredentials) => {
+    const db = api.app.get(Database).unrestricted;
+    const name = `held-${keepCredentials}`;
+    const { session, token } = await user(name);
+    const { id: userId } = await db.user.findUniqueOrThrow({ where: { name } });
+    const { id } = await db.sshKey.create({ data: { userId, name, type: 'ssh-ed25519', fingerprint: name } });
+    const admitted = async () => ({
+      session: (await anonymous.get('/auth/me', session)).status === 200,
+      password: (await login(name, PASSWORD)).status === 200,
+      token: await works(token),
+      key: (await api.app.get(SshLogins).findKey({ id })) !== null,
+    });
+    await db.$executeRaw`SELECT record_database_restore(NULL)`;
+    expect(await admitted()).toEqual({ session: false, password: false, token: false, key: false });
+    expect((await login(name, PASSWORD)).body.hint).toContain('drvs user recover');
+    const recovered = await recoverAdministrator(api.app.get(CONFIG), 'admin', false);
+    (await login('admin', recovered.password)).expect(200);
+    (await api.admin.post('/recovery/confirm', keepCredentials ? { keepCredentials } : undefined)).expect(
+      200,
+    );
+    expect(await admitted()).toEqual({
+      session: false,
+      password: true,
+      token: keepCredentials,
+      key: keepCredentials,
+    });
+  },
+);
+
+test('the token of a restore stays revoked when an earlier state of the database comes back', async () => {
+  const { apiToken } = api.app.get(Database).unrestricted;
+  const { token, ...row } = newApiToken();
+  await apiToken.create({ data: { ...row, name: 'restore', role: 'supra-admin' } });
+  (await api.admin.delete(`/tokens/${row.id}`)).expect(204);
+  await apiToken.update({ where: { id: row.id }, data: { revokedAt: null } });
+  await api.app.get(RevokedHostTokens).onModuleInit();
+  expect(await works(new ApiClient(api.url, token))).toBe(false);
 });

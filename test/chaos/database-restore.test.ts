@@ -198,6 +198,9 @@ test(
     await untilNodeHasSpecs('a');
     await site.killAgent('a');
     await restore();
+    await expect(site.rest('GET', 'drvms', undefined, tokens.ana)).rejects.toThrow(/on hold/);
+    // The DRVMs must stay closed also to a token that is issued during the hold.
+    await sql(site.databaseUrl, 'UPDATE api_token SET is_held = false');
     expect(await readers('leased')).toEqual([]);
     await site.startNode('a');
     await site.untilQuarantined('open a newer', 'shared a newer');

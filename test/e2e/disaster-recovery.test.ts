@@ -93,7 +93,10 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
       ]);
 
       expect(await readFile(join(stack.data, 'secrets/api-key'))).toEqual(secret);
-      expect((await stack.rest('POST', 'auth/login', { name: 'ana', password })).status).toBe(200);
+      const signIn = () => stack.rest('POST', 'auth/login', { name: 'ana', password });
+      expect((await signIn()).body.code).toBe('AccountInactive');
+      await stack.json(...words('recovery confirm --yes'));
+      expect((await signIn()).status).toBe(200);
       await untilRunning(stack, 'aula');
       expect(await definitions()).toEqual(before);
       expect(await stack.json(...words('backup restore --lost'))).toMatchObject([

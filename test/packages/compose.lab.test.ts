@@ -174,9 +174,14 @@ describeAsRoot('Docker Compose', () => {
     test('a backup restores the control plane after its database and secret are lost', async () => {
       await drvs('backup create --all');
       await server.sh(`docker compose --profile node down
-        docker volume rm drvs_postgres drvs_redis drvs_api
-        docker compose run --rm api node apps/api/dist/restore.js /backups
-        docker compose --profile node up -d --wait`);
+        docker volume rm drvs_postgres drvs_redis drvs_api`);
+      const printed = await server.sh('docker compose run --rm api node apps/api/dist/restore.js /backups');
+      await server.sh('docker compose --profile node up -d --wait');
+      const [, token] = /"token":"([^"]+)"/.exec(printed);
+      await server.sh(
+        'docker compose exec -e DRVS_TOKEN="$1" api drvs recovery confirm --keep-credentials --yes',
+        token,
+      );
 
       await signIn();
       expect(await readNote()).toBe('kept\n');

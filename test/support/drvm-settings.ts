@@ -42,5 +42,5 @@ export const NOT_SETTINGS = {
   // A seat and its deliveries belong to a course, and stay with the original. A token belongs to its owner.
   tables:
     list(`Slice CourseSeat HandOutDelivery PrivateDrvm DrvmTombstone QuarantinedCopy Operation SliceChange Departure Event Backup
-    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession ApiToken DrvmDiskUse DrvmUser FinalBackup EnvironmentDeparture`),
+    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession ApiToken DrvmDiskUse DrvmUser FormerTeammate LimitedUse FinalBackup EnvironmentDeparture`),
 };

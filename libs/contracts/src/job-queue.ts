@@ -67,7 +67,7 @@ export const JobRow = z
     comment: z.string().nullable(),
     state: z
       .enum([...JobState.options, 'STOPPED'])
-      .describe('STOPPED: a full disk has stopped it, and it continues when there is room'),
+      .describe('STOPPED: its disk is full or its user has lost access, and it continues when that changes'),
     reason: z
       .string()
       .nullable()

@@ -5,7 +5,7 @@ import { ApplicationName } from './applications.js';
 import { AddressServices } from './campus-address.js';
 import { EnvironmentSpec } from './environments.js';
 import { SliceLoans } from './job-loans.js';
-import { AccountName, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
+import { AccountName, Heir, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
 import { DiskBrakes, DiskLimitMiB, MAX_QUOTA_STEPS } from './personal-disk.js';
 import { Project } from './projects.js';
 import { MAX_SCRATCH_MIB, QueuePolicy } from './queue-policy.js';
@@ -45,11 +45,12 @@ export const LinuxSpec = z.object({
   environment: EnvironmentSpec.optional(),
   /** Absent: all people share one account. */
   accounts: z.enum(['personal', 'site']).optional(),
+  heir: Heir.optional(),
   /** With the site's accounts: the only ones that the agent gives to tasks. */
   siteAccounts: z.array(z.string()).optional(),
   /** Those who have used the DRVM and no longer may. `name` is absent if a present user has it too. */
   formerUsers: z.array(z.object({ id: z.string(), name: z.string().optional() })).optional(),
-  /** In a course: their runs and running jobs end too, since those could reach the team's later work. */
+  /** In a course: their runs and running jobs end. Elsewhere they are stopped. */
   endsWorkOfFormerUsers: z.boolean().optional(),
   /** The department's images, for `apptainer`. */
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),

@@ -17,6 +17,11 @@ export const SHARED_FOLDER = '/home/shared';
 /** It names a folder and a line of `/etc/passwd`. */
 export const AccountName = z.string().regex(/^\w[\w.+@-]{0,199}$/);
 
+/** They name system accounts, or the group's folder. */
+const RESERVED_NAMES = ['root', 'user', 'nobody', 'shared'];
+export const mayNameAccount = (name: string): boolean =>
+  AccountName.safeParse(name).success && !RESERVED_NAMES.includes(name);
+
 /** Lower ids are the system's. */
 export const FIRST_SITE_UID = 1_000;
 /** `users`, the only system group that people keep: others, such as `disk`, are rights on the node. */
@@ -43,6 +48,8 @@ export const Asker = z.object({
   access: z.enum(['view', 'use', 'manage']),
   /** Set for a token whose owner may have more access than `access`. */
   isLimited: z.boolean().optional(),
+  /** Set for a manager whose account a token with less access has been able to write to. */
+  isAccountExposed: z.boolean().optional(),
   /** In a DRVM with the site's accounts: the one that a supra-administrator has given them. */
   siteAccount: AccountName.optional(),
 });
@@ -98,11 +105,15 @@ export const AccountAction = z
   );
 export type AccountAction = z.infer<typeof AccountAction>;
 
-/** The method of `pool.callFiles` that moves the shared account's files to the group's folder. */
+/** The owner of a DRVM at its conversion. They get its first account, and the former files. */
+export const Heir = z.object({ id: z.string().max(100), name: AccountName });
+export type Heir = z.infer<typeof Heir>;
+
+/** The method of `pool.callFiles` that moves the shared account's files to the heir's home, or else to the group's folder. */
 export const HomeConversion = {
   method: 'home.convert',
   /** `mayRefuse`: the DRVM can still keep its shared account, so a path that cannot stay valid is an error. */
-  params: z.object({ number: z.int().min(0), mayRefuse: z.boolean().default(false) }),
+  params: z.object({ number: z.int().min(0), mayRefuse: z.boolean().default(false), heir: Heir.optional() }),
   /** The `reason` of an error after which all files are in their former places. */
   undone: 'conversion-undone',
 } as const;

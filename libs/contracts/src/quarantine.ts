@@ -56,5 +56,8 @@ export const RecoveryView = z.object({
   silentNodes: z
     .array(z.string())
     .describe('Nodes that have not reported since; their DRVMs are closed to members'),
+  users: z.int().describe('Number of users who cannot sign in until the confirmation'),
+  tokens: z.int().describe('Number of API tokens that are on hold'),
+  sshKeys: z.int().describe('Number of SSH keys that are on hold'),
 });
 export type RecoveryView = z.infer<typeof RecoveryView>;

@@ -100,21 +100,25 @@ export function fileTests() {
 /** Before the conversion. */
 export function refusedConversionTests() {
   test('leaves the DRVM as it was when a path could not be kept', async () => {
-    await sh('ana', 'echo kept >shared; mkdir protected; echo raw >protected/data; chmod -R a-w protected');
+    await sh('ana', 'echo kept >carla');
     expect(await cli('carla', 'account', 'convert', 'lab', '--yes')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining(
-        'lab keeps its shared account: /home/shared exists and is not a directory',
+        'lab keeps its shared account: /home/carla exists and is not a directory',
       ),
     });
-    expect(await sh('ana', 'whoami; mv shared kept; mkdir shared; mv kept shared')).toBe('user\n');
+    expect(await sh('ana', 'whoami; mv carla kept')).toBe('user\n');
   });
 }
 
 /** After it. */
 export function convertedFileTests() {
-  test('keeps /home/shared, and a write-protected folder, which only a manager can remove', async () => {
-    expect(await sh('ana', 'cat /home/shared/kept /home/protected/data')).toBe('kept\nraw\n');
+  test('lets only a manager remove a write-protected folder of the shared account', async () => {
+    // The conversion of a DRVM without an owner leaves such folders.
+    const script =
+      'mkdir protected; echo raw >protected/data; chown -R --reference=. protected; chmod -R a-w protected';
+    const { id } = await rest('GET', 'drvms/lab');
+    execFileSync('sh', ['-ec', script], { cwd: `${stack.data}/pool/drvms/${id}/home/shared` });
     const remove = (user) =>
       stack.rest(
         'DELETE',

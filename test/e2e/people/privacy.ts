@@ -143,11 +143,6 @@ print(mapped[:], gone.read(), his.read().strip(), open('/tmp/own').read(), os.st
       'ana R\n',
     );
 
-    const { token } = await rest('POST', 'tokens', { name: 'ci', drvm: 'lab', access: 'use' }, 'carla');
-    await sh('carla', 'true');
-    const limited = await stack.drvsAs(token, 'run', 'lab', 'scancel', String(id));
-    expect(limited).toMatchObject({ code: 1, stderr: expect.stringContaining('belongs to ana') });
-
     expect(await sh('carla', `scancel ${id}`)).toBe('');
     await untilJob(id, { state: 'CANCELLED' });
     expect((await cli('carla', 'cp', 'lab:/home/ana/token', '-')).stdout).toBe('secret\n');

@@ -19,13 +19,15 @@ export async function removePeople(
   userIds: readonly string[],
 ): Promise<void> {
   if (userIds.length === 0) return;
-  await courseRepository.removePeople(tx, courseId, userIds);
   if (groupId) await leaveGroup(tx, groupId, userIds);
   const grants = await tx.$queryRaw<Grant[]>`
     SELECT s.drvm_id::text AS "drvmId", g.user_id::text AS "userId"
     FROM course_seat s JOIN (SELECT id AS drvm_id, owner_id AS user_id FROM drvm
-      UNION SELECT drvm_id, user_id FROM drvm_share) g USING (drvm_id)
+      UNION SELECT drvm_id, user_id FROM drvm_share
+      UNION SELECT h.drvm_id, m.user_id FROM drvm_share h JOIN group_member m USING (group_id)
+      UNION SELECT t.drvm_id, m.user_id FROM course_seat t JOIN course_member m ON m.seat_id = t.id) g USING (drvm_id)
     WHERE s.course_id = ${courseId}::uuid AND g.user_id = ANY(${userIds}::uuid[])`;
+  await courseRepository.removePeople(tx, courseId, userIds);
   await withdrawAccess(tx, grants);
 }
 
@@ -35,6 +37,10 @@ export async function withdrawAccess(tx: Transaction, grants: readonly Grant[]):
     const userIds = own.map(({ userId }) => userId);
     await requireNotQuarantined(tx, drvmId);
     await shareRepository.remove(tx, { drvmId, userId: { in: userIds } });
+    await tx.formerTeammate.createMany({
+      data: userIds.map((userId) => ({ drvmId, userId })),
+      skipDuplicates: true,
+    });
     if ((await tx.drvm.count({ where: { id: drvmId, ownerId: { in: userIds } } })) > 0) {
       const heir = await tx.courseMember.findFirst({
         where: { seat: { drvmId } },
@@ -51,6 +57,7 @@ export async function grantAccess(tx: Transaction, grants: readonly Grant[]): Pr
   if (grants.length === 0) return;
   await shareRepository.remove(tx, { OR: [...grants], access: { not: 'manage' } });
   await addManagers(tx, grants);
+  await tx.formerTeammate.deleteMany({ where: { OR: [...grants] } });
   const where = { id: { in: grants.map(({ drvmId }) => drvmId) }, isPrivate: true, ownerId: null };
   for (const { id } of await tx.drvm.findMany({ where, select: { id: true } })) {
     await requireNotQuarantined(tx, id);

@@ -1,4 +1,4 @@
-import { AccountAction, AccountView, DrvmView, SHARED_FOLDER } from '@drvs/contracts';
+import { AccountAction, AccountView, DrvmView, homeOf, SHARED_FOLDER } from '@drvs/contracts';
 import { parseDiskMiB } from '@drvs/input';
 import { Command } from 'commander';
 import { usage } from '../failure.js';
@@ -61,7 +61,7 @@ export function registerAccount(program: Command, shell: Shell): void {
     .action(async (drvm: string, { yes }: { yes?: boolean }) =>
       shell.result(
         await convert(shell, drvm, yes),
-        ({ name }) => `${name} has personal accounts; its former files are in ${SHARED_FOLDER}\n`,
+        (view) => `${view.name} has personal accounts; its former files are in ${newPlaceOf(view)}\n`,
       ),
     );
 
@@ -117,13 +117,15 @@ async function limitOne(
   );
 }
 
+const newPlaceOf = ({ owner }: DrvmView): string => (owner ? homeOf({ name: owner }) : SHARED_FOLDER);
+
 async function convert(shell: Shell, drvm: string, isSure: boolean | undefined): Promise<DrvmView> {
   const { api } = shell;
   const view = await api.get('/drvms/{drvm}', { drvm });
   if (view.accounts) return view;
   const mustStop = view.dvos === 'linux' && view.state !== 'stopped';
   await shell.confirm(
-    `Move the files of ${view.name} to ${SHARED_FOLDER}${mustStop ? ', and end its programs' : ''}? This cannot be undone.`,
+    `Move the files of ${view.name} to ${newPlaceOf(view)}${mustStop ? ', and end its programs' : ''}? This cannot be undone.`,
     isSure,
   );
   if (mustStop) await shell.ended(await api.post('/drvms/{drvm}/stop', { drvm }), true);

@@ -176,7 +176,7 @@ async function restoreStack(
   const settings = { root, folder, stack, postgres, hasPortal: false, env: shell.env };
   const { backup, createdAt, nodes: names } = await restoreControlPlane(settings, repository, options.backup);
   shell.note(
-    `restored the backup ${backup} of ${createdAt}; for the files of DRVMs, run \`drvs backup restore --lost\`, then \`drvs recovery confirm\``,
+    `restored the backup ${backup} of ${createdAt}; for the files of DRVMs, run \`drvs backup restore --lost\`, then \`drvs recovery confirm\`, until which nobody can sign in`,
   );
   const count = Math.min(
     MAX_NODES,

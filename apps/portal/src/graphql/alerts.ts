@@ -60,13 +60,16 @@ export const RecoveryQuery = graphql(`
       }
       deletions
       silentNodes
+      users
+      tokens
+      sshKeys
     }
   }
 `);
 
 export const ConfirmRecoveryMutation = graphql(`
-  mutation ConfirmRecovery {
-    confirmRecovery {
+  mutation ConfirmRecovery($keepCredentials: Boolean!) {
+    confirmRecovery(keepCredentials: $keepCredentials) {
       restoredAt
     }
   }

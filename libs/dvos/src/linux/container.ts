@@ -27,7 +27,7 @@ function linuxKind({
   return {
     async preparePrimary(state) {
       const jobs = await JobTable.read(state);
-      const accounts = spec().linux!.accounts && (await AccountTable.read(state));
+      const accounts = spec().linux!.accounts && (await AccountTable.read(state, spec().linux!.heir));
       return (options, table) => new LinuxPrimary(options, table, jobs, accounts);
     },
     status: (shared) => ({

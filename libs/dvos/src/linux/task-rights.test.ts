@@ -41,14 +41,20 @@ async function tasksOf(asker) {
   return [task, child, console, await loginOf(console)];
 }
 
-test('the tasks of a limited token have no rights of a manager, although its owner uses them meanwhile', async () => {
+test('a manager’s tasks have a manager’s rights until a limited token has used the account', async () => {
   const { pid } = await site.start(1);
-  const [owners, tokens] = [await tasksOf(manager), await tasksOf(token)];
-  await call(manager, 'console.list', {});
-  await call(token, 'console.list', {});
-  for (const task of tokens)
-    await expect(commandsOf(task).kill(pid, 'CONT')).rejects.toThrow('belongs to person1');
+  const owners = await tasksOf(manager);
+  await call({ ...token, access: 'view' }, 'console.list', {});
   for (const task of owners) expect(await commandsOf(task).kill(pid, 'CONT')).toMatchObject({ pid });
+  const tokens = await tasksOf(token);
+  for (const task of [...tokens, ...owners, await run(manager)])
+    await expect(commandsOf(task).kill(pid, 'CONT')).rejects.toThrow('belongs to person1');
+  expect(await call(manager, 'process.kill', { pid, signal: 'CONT' })).toMatchObject({ pid });
+});
+
+test('a primary learns from the API that a limited token has used the account before', async () => {
+  const [{ pid }, task] = [await site.start(1), await run({ ...manager, isAccountExposed: true })];
+  await expect(commandsOf(task).kill(pid, 'CONT')).rejects.toThrow('belongs to person1');
 });
 
 test('a demoted manager loses the rights in tasks that already run', async () => {

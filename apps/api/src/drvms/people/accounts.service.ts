@@ -3,13 +3,16 @@ import {
   AccountView,
   DrvmView,
   DrvsError,
+  type Heir,
   HomeConversion,
   homeOf,
   MeasuredAccount,
+  mayNameAccount,
   msg,
   requireFeature,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -51,7 +54,8 @@ export class AccountsService {
     const { id, name, dvos, tenantId } = found;
     requireFeature(dvos, 'slurmJobs');
     if (peopleSettingsOf(found.request).accounts) return drvmViewOf(found);
-    const moveFiles = await this.poolFiles.conversionOf(found);
+    const heir = await heirOf(this.database.unrestricted, found);
+    const moveFiles = await this.poolFiles.conversionOf(found, heir);
     const store = (accounts: 'personal' | 'shared'): Promise<DrvmView> =>
       this.database.system(async (tx) => {
         await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
@@ -62,6 +66,7 @@ export class AccountsService {
         await requireNotQuarantined(tx, id);
         await requireConvertible(tx, drvm);
         await setPeopleSetting(tx, id, 'accounts', accounts === 'shared' ? undefined : accounts);
+        if (heir) await setPeopleSetting(tx, id, 'heir', accounts === 'shared' ? undefined : heir);
         await this.audit.append(tx, actor, 'drvm.accounts', `drvm/${name}`, tenantId, { accounts });
         return drvmViewOf(await findDrvm(tx, id));
       });
@@ -162,6 +167,24 @@ export class AccountsService {
       diskLimitMiB: diskLimitMiB ?? null,
     }));
   }
+}
+
+/** The files of a private DRVM must stay private when it is shared or opened later. @throws DrvsError */
+async function heirOf(
+  tx: Transaction,
+  { name, isPrivate, ownerId, owner }: DrvmRow,
+): Promise<Heir | undefined> {
+  if (!isPrivate) return undefined;
+  if (ownerId === null || !mayNameAccount(owner!.name))
+    throw new DrvsError(
+      'StateConflict',
+      msg`${name} is private, and has no owner whose home could take its files`,
+      {
+        hint: msg`Give it an owner whose name can be that of an account: \`drvs drvm owner ${name} USER\`.`,
+      },
+    );
+  await requireLinuxRelease(tx, '0.6.0', (old) => msg`${old} runs a release that cannot convert it safely`);
+  return { id: ownerId, name: owner!.name };
 }
 
 async function requireConvertible(

@@ -44,7 +44,7 @@ export class PeopleController {
   @Endpoint({
     summary: 'Give each person of a stopped linux DRVM an account of their own',
     description:
-      'Its files move to `/home/shared`, and links keep their paths valid. If they cannot move, the DRVM stays as it was. A complete conversion cannot be undone. It needs `manage`.',
+      'Its files move to the home of its owner, or to `/home/shared` if it has none. Links keep the paths of folders valid. If they cannot move, the DRVM stays as it was. A complete conversion cannot be undone. It needs `manage`.',
     response: DrvmView,
     problems: ['InvalidInput', 'StateConflict'],
   })

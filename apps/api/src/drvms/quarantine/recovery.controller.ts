@@ -2,8 +2,9 @@ import { RecoveryView } from '@drvs/contracts';
 import { Get, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
-import { RecoveryService } from './recovery.service.js';
+import { Confirmation, RecoveryService } from './recovery.service.js';
 
 @RestController('api/v1/recovery', 'recovery')
 export class RecoveryController {
@@ -21,7 +22,10 @@ export class RecoveryController {
     response: RecoveryView,
     idempotent: true,
   })
-  confirm(@CurrentActor() actor: Actor): Promise<RecoveryView> {
-    return this.recovery.confirm(actor);
+  confirm(
+    @CurrentActor() actor: Actor,
+    @ParsedBody(Confirmation) request: Confirmation,
+  ): Promise<RecoveryView> {
+    return this.recovery.confirm(actor, request);
   }
 }

@@ -1,9 +1,9 @@
 import { RecoveryView } from '@drvs/contracts';
-import { Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { RecoveryService } from './recovery.service.js';
+import { KEEP_CREDENTIALS, RecoveryService } from './recovery.service.js';
 
 const RecoveryObject = objectType(
   'Recovery',
@@ -22,7 +22,11 @@ export class RecoveryResolver {
   @Mutation(() => RecoveryObject, {
     description: 'Confirms a restored database, and returns what was on hold',
   })
-  confirmRecovery(@Changer() actor: Actor): Promise<RecoveryView> {
-    return this.hold.confirm(actor);
+  confirmRecovery(
+    @Changer() actor: Actor,
+    @Args('keepCredentials', { type: () => Boolean, defaultValue: false, description: KEEP_CREDENTIALS })
+    keepCredentials: boolean,
+  ): Promise<RecoveryView> {
+    return this.hold.confirm(actor, { keepCredentials });
   }
 }

@@ -1,5 +1,8 @@
 import type { RecoveryView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { credentialRepository } from '../../identity/auth/credential.repository.js';
+import { userRepository } from '../../identity/auth/user.repository.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -9,6 +12,13 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { leaseRepository } from '../state/lease.repository.js';
 import { releaseHeldDeletions } from '../state/tombstones.js';
 import { quarantineRepository } from './quarantine.repository.js';
+
+export const KEEP_CREDENTIALS =
+  'Keep the API tokens and SSH keys that are on hold, including any that were revoked after the dump. By default they are revoked';
+export const Confirmation = z.strictObject({
+  keepCredentials: z.boolean().default(false).describe(KEEP_CREDENTIALS),
+});
+export type Confirmation = z.infer<typeof Confirmation>;
 
 /** The hold that follows a restore of the database, and its end. */
 @Injectable()
@@ -24,7 +34,7 @@ export class RecoveryService {
   }
 
   /** Ends the hold. Leases that have ended get their whole keep period again. @returns what was on hold */
-  confirm(actor: Actor): Promise<RecoveryView> {
+  confirm(actor: Actor, { keepCredentials }: Confirmation): Promise<RecoveryView> {
     requirePermission(actor, 'node:write');
     return this.database.system(async (tx) => {
       await tx.$executeRaw`SELECT pg_advisory_xact_lock(hashtext('drvs.database-restore'))`;
@@ -36,15 +46,18 @@ export class RecoveryService {
       });
       await leaseRepository.releaseHeld(tx);
       await releaseHeldDeletions(tx);
+      await userRepository.releaseHeld(tx);
+      await credentialRepository.releaseHeld(tx, keepCredentials);
       await quarantineRepository.markReviewed(tx);
       const by = actorLabel(actor);
       await recordEvent(tx, {
         kind: 'database.confirmed',
-        text: `${by} confirmed the restored database: leases, deletions and retention apply again`,
+        text: `${by} confirmed the restored database: users can sign in, and leases, deletions and retention apply again`,
         data: { by },
       });
       await this.audit.append(tx, actor, 'recovery.confirm', 'cluster', null, {
         restoredAt: held.restoredAt,
+        keepCredentials,
       });
       return held;
     });
@@ -66,5 +79,8 @@ async function viewOf(tx: Transaction): Promise<RecoveryView> {
     leases: leases.map((lease) => ({ ...lease, endsAt: lease.endsAt.toISOString() })),
     deletions: deletions.map(({ name }) => name),
     silentNodes: nodes.map(({ name }) => name),
+    users: await tx.user.count({ where: { isHeld: true, disabled: false } }),
+    tokens: await tx.apiToken.count({ where: { isHeld: true, revokedAt: null } }),
+    sshKeys: await tx.sshKey.count({ where: { isHeld: true } }),
   };
 }

@@ -4,6 +4,7 @@ import {
   AccountMode,
   capabilitiesOf,
   DrvsError,
+  type Heir,
   LinuxSpec,
   MOOSEFS_TRAIT,
   msg,
@@ -20,15 +21,17 @@ import { drvmRepository } from './drvm.repository.js';
 
 export function peopleSettingsOf(
   request: Prisma.JsonValue,
-): Pick<LinuxSpec, 'accounts' | 'queue' | 'projects' | 'personalDiskMiB'> {
-  const { accounts, jobPolicy, projects, personalDiskMiB } = request as {
+): Pick<LinuxSpec, 'accounts' | 'queue' | 'projects' | 'personalDiskMiB' | 'heir'> {
+  const { accounts, heir, jobPolicy, projects, personalDiskMiB } = request as {
     accounts?: AccountMode;
+    heir?: Heir;
     jobPolicy?: QueuePolicy;
     projects?: Project[];
     personalDiskMiB?: number;
   };
   return {
     ...(accounts && accounts !== 'shared' && { accounts }),
+    ...(heir && { heir }),
     ...(jobPolicy && { queue: jobPolicy }),
     ...(projects && { projects }),
     ...(personalDiskMiB && { personalDiskMiB }),
@@ -39,7 +42,7 @@ export function peopleSettingsOf(
 export async function setPeopleSetting(
   tx: Transaction,
   id: string,
-  name: 'accounts' | 'jobPolicy' | 'projects' | 'personalDiskMiB',
+  name: 'accounts' | 'heir' | 'jobPolicy' | 'projects' | 'personalDiskMiB',
   value: unknown,
 ): Promise<void> {
   await drvmRepository.reviseRequest(tx, id, name, value);

@@ -32,10 +32,18 @@ export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Pr
   return {
     id,
     access,
+    ...(access === 'manage' && (await isAccountExposed(tx, drvm.id, id)) && { isAccountExposed: true }),
     ...(access !== 'manage' && (actor.limited || id.startsWith(TOKEN_PREFIX)) && { isLimited: true }),
     name: isToken ? `token-${id.slice(-8)}` : personOf(actor),
     siteAccount: user?.siteAccount ?? undefined,
   };
+}
+
+async function isAccountExposed(tx: Transaction, drvmId: string, personId: string): Promise<boolean> {
+  const [row] = await tx.$queryRaw<
+    { is: boolean }[]
+  >`SELECT is_account_exposed(${drvmId}::uuid, ${personId}) AS is`;
+  return row!.is;
 }
 
 export const TOKEN_PREFIX = 'token:';

@@ -3,6 +3,7 @@ import {
   ContainerMethods,
   capabilitiesOf,
   DrvsError,
+  type Heir,
   HomeConversion,
   hasOfflineFiles,
   hasTag,
@@ -61,7 +62,7 @@ export class PoolFiles {
   }
 
   /** @returns the call that converts the DRVM's files for personal accounts. @throws DrvsError when no node reaches them */
-  async conversionOf(drvm: DrvmRow): Promise<() => Promise<unknown>> {
+  async conversionOf(drvm: DrvmRow, heir: Heir | undefined): Promise<() => Promise<unknown>> {
     const { id: drvmId, dvos, name, linuxNumber: number } = drvm;
     let failure: unknown = new DrvsError(
       'StateConflict',
@@ -77,7 +78,11 @@ export class PoolFiles {
           agent.call('pool.callFiles', { drvmId, dvos, method, params }, options);
         await call('file.stat', { path: capabilitiesOf(dvos).filesRoot });
         const convert = (): Promise<unknown> =>
-          call(HomeConversion.method, { number, mayRefuse: true }, { timeoutMs: CONVERSION_TIMEOUT_MS });
+          call(
+            HomeConversion.method,
+            { number, mayRefuse: true, heir },
+            { timeoutMs: CONVERSION_TIMEOUT_MS },
+          );
         return () =>
           this.changing(drvmId, convert).catch((error: unknown) => {
             if (DrvsError.from(error).code !== 'NotFound') throw error;

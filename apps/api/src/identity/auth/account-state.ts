@@ -22,3 +22,8 @@ export function requireActive(user: AccountTerms & { name: string }): void {
     details: { state },
   });
 }
+
+export const onHold = (code: 'AccountInactive' | 'NotAuthenticated'): DrvsError =>
+  new DrvsError(code, 'DRVS was restored from a backup, and its accounts and tokens are on hold', {
+    hint: "A supra-administrator ends the hold with `drvs recovery confirm`. They use the token that the restore printed, or `drvs user recover` on the API's host.",
+  });

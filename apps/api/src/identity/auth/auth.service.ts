@@ -20,7 +20,7 @@ import { Database } from '../../platform/database/database.js';
 import { clientNetwork } from '../../platform/http/client-network.js';
 import { byReference } from '../../platform/http/reference.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { isActive, requireActive } from './account-state.js';
+import { isActive, onHold, requireActive } from './account-state.js';
 import { credentialRepository } from './credential.repository.js';
 import { LoginThrottle } from './login-throttle.js';
 import { verifyPassword } from './password.js';
@@ -90,6 +90,7 @@ interface TokenRow {
   ownerExpiresAt: Date | null;
   expiresAt: Date | null;
   revokedAt: Date | null;
+  isHeld: boolean;
   lastUsedAt: Date | null;
   /** Of the DRVM to which it is limited. */
   drvmTenantId: string | null;
@@ -119,7 +120,7 @@ interface SessionRow {
 export const TOKENS = {
   name: 'auth-tokens',
   text: `SELECT t.id, t.hash, t.name, t.tenant_id AS "tenantId", t.role, t.created_by_id AS "createdById",
-      t.expires_at AS "expiresAt", t.revoked_at AS "revokedAt", t.last_used_at AS "lastUsedAt",
+      t.expires_at AS "expiresAt", t.revoked_at AS "revokedAt", t.last_used_at AS "lastUsedAt", t.is_held AS "isHeld",
       u.name AS owner, u.disabled AS "ownerDisabled", u.expires_at AS "ownerExpiresAt",
       (SELECT tenant_id FROM drvm WHERE id = t.drvm_id) AS "drvmTenantId",
       u.role = t.role AND u.tenant_id = t.tenant_id AS "hasOwnersRole"
@@ -241,6 +242,7 @@ export class AuthService {
     if (!isActive(user))
       await this.recordFailedLogin(name, user.tenantId, { address, reason: 'inactive account' });
     requireActive(user);
+    if (user.isHeld) throw onHold('AccountInactive');
     return user;
   }
 
@@ -250,6 +252,7 @@ export class AuthService {
 
   /** A session for an active user whose identity is proven. @param by the identity provider that proved it */
   async signIn(user: UserRow, method: SessionView['method'], client: Client, by?: string): Promise<SignedIn> {
+    if (user.isHeld) throw onHold('AccountInactive');
     const cookie = newSecret();
     const csrfToken = newSecret();
     const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
@@ -398,6 +401,7 @@ export class AuthService {
 
   async #byTokenRow(row: TokenRow): Promise<Authenticated> {
     if (row.revokedAt !== null) throw staleToken('has been revoked');
+    if (row.isHeld) throw onHold('NotAuthenticated');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
     if (!isActive({ disabled: row.ownerDisabled ?? false, expiresAt: row.ownerExpiresAt }))
       throw staleToken('belongs to an account that is disabled or has expired');

@@ -103,6 +103,17 @@ export const credentialRepository = {
     return (await tx.apiToken.updateMany({ where, data: { revokedAt: new Date() } })).count;
   },
 
+  /** Revokes the tokens and removes the SSH keys that a restore of the database put on hold, unless they are kept. */
+  async releaseHeld(tx: Transaction, areKept: boolean): Promise<void> {
+    const [where, data] = [{ isHeld: true }, { isHeld: false }];
+    if (!areKept) {
+      await tx.apiToken.updateMany({ where: { ...where, revokedAt: null }, data: { revokedAt: new Date() } });
+      await tx.sshKey.deleteMany({ where });
+    }
+    await tx.apiToken.updateMany({ where, data });
+    await tx.sshKey.updateMany({ where, data });
+  },
+
   async deleteTokensOf(tx: Transaction, userId: string): Promise<void> {
     await tx.apiToken.deleteMany({ where: { createdById: userId } });
   },

@@ -86,6 +86,10 @@ export const userRepository = {
     return findUser(tx, id);
   },
 
+  async releaseHeld(tx: Transaction): Promise<void> {
+    await tx.user.updateMany({ where: { isHeld: true }, data: { isHeld: false } });
+  },
+
   async remove(tx: Transaction, id: string): Promise<void> {
     await tx.user.delete({ where: { id } });
   },

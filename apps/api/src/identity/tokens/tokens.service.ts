@@ -23,6 +23,7 @@ import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from '../auth/token-lineage.js';
 import { findTenant } from '../tenants/tenants.service.js';
+import { RevokedHostTokens } from './revoked-host-tokens.js';
 
 const MAX_TOKEN_DAYS = 3650;
 const MAX_TOKENS_PER_MAKER = 200;
@@ -46,6 +47,7 @@ export class TokensService {
   constructor(
     private readonly database: Database,
     private readonly audit: AuditService,
+    private readonly revokedHostTokens: RevokedHostTokens,
   ) {}
 
   async list(actor: Actor, query: PageQuery): Promise<Page<TokenView>> {
@@ -109,7 +111,7 @@ export class TokensService {
   }
 
   async revoke(actor: Actor, id: string): Promise<void> {
-    await this.database.as(actor, async (tx) => {
+    const revoked = await this.database.as(actor, async (tx) => {
       const row = await tx.apiToken.findFirst({
         where: { id, revokedAt: null, AND: await visibleTo(tx, actor) },
       });
@@ -122,7 +124,9 @@ export class TokensService {
         name: row.name,
         descendants,
       });
+      return row;
     });
+    await this.revokedHostTokens.record(revoked);
   }
 }
 

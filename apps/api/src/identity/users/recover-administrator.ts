@@ -51,6 +51,7 @@ async function restore(tx: Transaction, name: string, passwordHash: string): Pro
   await userRepository.revise(tx, user.id, {
     passwordHash,
     disabled: false,
+    isHeld: false,
     expiresAt: null,
     roleFromProvider: false,
     ...NO_TOTP,

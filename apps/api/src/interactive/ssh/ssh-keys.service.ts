@@ -98,7 +98,7 @@ export class SshKeysService {
   }
 }
 
-const viewOf = ({ userId: _, createdAt, lastUsedAt, ...key }: SshKey): SshKeyView => ({
+const viewOf = ({ userId: _, isHeld: _isHeld, createdAt, lastUsedAt, ...key }: SshKey): SshKeyView => ({
   ...key,
   createdAt: createdAt.toISOString(),
   lastUsedAt: lastUsedAt?.toISOString() ?? null,

@@ -133,7 +133,7 @@ export class SshLogins {
     const key = await ('id' in where
       ? this.database.unrestricted.sshKey.findUnique({ where, include: { user: true } })
       : this.#keys.load('', null, where.fingerprint));
-    return key?.user && isActive(key.user) ? key : null;
+    return key?.user && !key.isHeld && isActive(key.user) ? key : null;
   }
 
   async #recheck({ id, fingerprint, userId }: KeyOfUser, actingUserId: string): Promise<Authenticated> {

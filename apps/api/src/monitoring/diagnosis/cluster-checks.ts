@@ -71,7 +71,7 @@ export async function checkDatabase(tx: Transaction, poolSize: number): Promise<
   }
   if (await unconfirmedRestore(tx)) {
     return warning(
-      msg`it was restored; leases, deletions and retention are on hold`,
+      msg`it was restored; sign-ins, tokens, leases, deletions and retention are on hold`,
       msg`Review \`drvs recovery status\`, then run \`drvs recovery confirm\`.`,
     );
   }

@@ -114,6 +114,7 @@ export class PersonalHomes {
     const { node, spec } = this.slice;
     await HomeServer.convert(node.programPath('home-server.js'), this.#folder, {
       number: spec.linux!.number,
+      heir: spec.linux!.heir,
     });
     await this.#run(script, args, accounts);
   }

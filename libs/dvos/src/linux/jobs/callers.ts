@@ -53,8 +53,9 @@ export class Callers {
     const { table, links, isFrozen } = this.deps;
     const [task, caller] = [table.find(pid), this.#callerOf(token)];
     if (task === undefined || task.state === 'ended') return true;
+    const { isBraked, isHalted } = task.record;
     const canAsk =
-      task.state === 'running' && links.isConnected(task) && !isFrozen() && !task.record.isBraked;
+      task.state === 'running' && links.isConnected(task) && !isFrozen() && !isBraked && !isHalted;
     if (!canAsk) caller.dueMs = Math.max(caller.dueMs, performance.now() + AFTER_RESPONSE_MS);
     return caller.requests === 0 && caller.dueMs < performance.now();
   }

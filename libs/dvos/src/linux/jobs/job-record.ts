@@ -114,6 +114,8 @@ const Run = z.object({
   pausedAt: z.number().optional(),
   /** The disk brake has stopped one of its tasks. */
   isBraked: z.boolean().optional(),
+  /** Its tasks are stopped because its person lost access to the DRVM. */
+  isHalted: z.boolean().optional(),
   /** The time that had elapsed when it was last saved at its time limit. Its limit counts from there. */
   savedAtMs: z.number().optional(),
   /** Its latest save, from before that begins. */
@@ -193,7 +195,8 @@ export const qosOf = ({ isPreemptible }: Submission): string => (isPreemptible ?
 /** A drain has saved it, and it does not run again yet. */
 export const isDisplaced = ({ run }: Job): boolean =>
   (run?.save?.reason ?? RECALL) !== RECALL && run!.save!.checkpoints !== undefined && !run!.stop;
-export const isStopped = ({ state, run }: Job): boolean => state === 'RUNNING' && run!.isBraked === true;
+export const isStopped = ({ state, run }: Job): boolean =>
+  state === 'RUNNING' && (run!.isBraked ?? run!.isHalted) === true;
 /** Accounting keeps RUNNING for a stopped job, as workflow tools take other states there for its end. */
 export const shownStateOf = (job: Job): JobState | 'STOPPED' => (isStopped(job) ? 'STOPPED' : job.state);
 export const countOf = ({ indexes }: Job): number => indexes?.length ?? 1;

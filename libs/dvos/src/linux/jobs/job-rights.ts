@@ -17,7 +17,7 @@ export const denied = (cause: string, hint?: string): JobError =>
   new JobError(`Access/permission denied: ${cause}`, { code: 'NotAllowed', hint });
 
 const NO_MANAGER_HERE =
-  'A manager has no such rights in a job, in an application, or through a limited token. Use SSH, a console or the portal.';
+  'A manager has no such rights in a job, in an application, or in an account that a limited token has used. Use `drvs job cancel` or the portal.';
 
 /** A manager's use of other people's jobs is audited. @throws JobError unless the person may act on all of them */
 export function requireOwnJobs(

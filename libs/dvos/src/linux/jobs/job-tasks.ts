@@ -61,10 +61,12 @@ export function measure({ jobs, table, files }: JobDeps<'table' | 'files'>, job:
     sum(({ memoryBytes }) => memoryBytes),
   );
   run.isBraked = charged.some(({ record }) => record.isBraked) || undefined;
+  run.isHalted = charged.some(({ record }) => record.isHalted) || undefined;
   // With its clock stopped, the job of whoever filled the disk would keep its room from colleagues for ever.
   const isInTheWay = (): boolean =>
     jobs.isContended && files.usage.isOverLimit(jobs.table.submissionOf(job).owner?.uid);
   const isPaused =
+    run.isHalted ||
     (run.isBraked && !isInTheWay()) ||
     charged.some(
       ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,

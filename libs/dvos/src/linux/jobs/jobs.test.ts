@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { DrvsError } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { SIGCONT, SIGSTOP } from '../../processes/signals.js';
 import { AccountTable } from '../../supervisor/people/account-table.js';
 import { readTable } from '../../supervisor/primary/task-table.js';
 import { jobMethods } from '../job-methods.js';
@@ -337,6 +338,25 @@ describe('a user who has lost access', () => {
     exit(primary.jobs.table.find(second.id), 0);
     await until(() => rowOf(waiting).state === 'RUNNING');
   });
+
+  test('has their running jobs and runs stopped, also by a new primary, until they have access again', async () => {
+    const [job, run, other] = [await running({}), await start('ana'), await start('beto')];
+    const watchSignals = () =>
+      [headOf(job), run, other].map(({ pid }) =>
+        jest.spyOn(primary.system.parts.table.known(pid).session, 'signal'),
+      );
+    const lastOf = (spies) => spies.map(({ mock }) => mock.lastCall?.[0]);
+    let signals = watchSignals();
+    linux.formerUsers = [ANA];
+    await waits(job, 'InvalidAccount');
+    expect(lastOf(signals)).toEqual([SIGSTOP, SIGSTOP, undefined]);
+    expect([rowOf(job).state, job.run.pausedAt]).toEqual(['STOPPED', expect.any(Number)]);
+    await reopen();
+    signals = watchSignals();
+    linux.formerUsers = undefined;
+    await until(() => rowOf(job).state === 'RUNNING');
+    expect(lastOf(signals)).toEqual([SIGCONT, SIGCONT, undefined]);
+  }, 30_000);
 
   test('is told apart from a later user of the same name', async () => {
     linux.formerUsers = [{ id: ANA.id }];

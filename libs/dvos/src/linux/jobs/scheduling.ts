@@ -69,6 +69,8 @@ const WAITS_FOR_ROOM = ['None', 'Priority', 'Resources', 'ReqNodeNotAvail'];
 const CHECK_START_EVERY_MS = 5_000;
 const STOPPED_DETAIL =
   'stopped because a disk limit is reached or the storage pool is full; it continues when there is room. Its time counts only while its owner is over their limit and other jobs wait';
+const HALTED_DETAIL =
+  'stopped because its user no longer has access to the DRVM; it keeps its CPUs and memory until they have access again, or a manager cancels it';
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
@@ -110,14 +112,15 @@ export class Scheduling {
 
   /** Null unless the job waits or is stopped. */
   reasonOf(job: Job): string | null {
-    if (job.state !== 'PENDING') return isStopped(job) ? 'DiskFull' : null;
+    if (isStopped(job)) return job.run!.isHalted ? 'InvalidAccount' : 'DiskFull';
+    if (job.state !== 'PENDING') return null;
     const reason = ownReasonOf(job) ?? this.#obstacles.get(job.id)?.reason ?? this.#commonReason;
     return isSaved(job) && WAITS_FOR_ROOM.includes(reason) ? 'JobSaved' : reason;
   }
 
   /** What keeps the job from running now, or else what last happened to it. */
   detailOf(job: Job): string | undefined {
-    if (isStopped(job)) return STOPPED_DETAIL;
+    if (isStopped(job)) return job.run!.isHalted ? HALTED_DETAIL : STOPPED_DETAIL;
     return (job.state === 'PENDING' && this.#obstacles.get(job.id)?.detail) || job.detail;
   }
 

@@ -3,6 +3,7 @@ import { HomeConversion } from '@drvs/contracts';
 import { expect, jest, test } from '@jest/globals';
 import {
   ANA,
+  BETO,
   GROUP,
   NUMBER,
   PersonalDrvm,
@@ -22,10 +23,10 @@ function drvmWith(script, options?) {
 }
 const convert = ({ folder }) => HomeServer.convert(SERVER_MAIN, folder, { number: NUMBER, mayRefuse: true });
 /** What the agent does at a person's first use. */
-const admitAna = ({ folder }) =>
+const admitAna = ({ folder }, heir?) =>
   new PersonalHomes({
     node: { programPath: () => SERVER_MAIN, pool: { ensureUsable() {} } },
-    spec: { linux: { number: NUMBER, accounts: 'personal' } },
+    spec: { linux: { number: NUMBER, accounts: 'personal', heir } },
     sources: { poolFolder: folder },
     folder: {},
   }).prepare([{ name: 'ana', uid: 2_000, personId: 'a' }], 'ana');
@@ -58,6 +59,25 @@ describeAsRoot('The conversion to personal accounts', () => {
         lab.sh(ANA, 'touch data/new ana/new .drvs/run/new; readlink data project/raw; stat -Lc %a raw')
           .output,
       ).toBe('shared/data.2\n../raw/f\n555\n');
+    });
+
+    test.each([
+      ['at once', (lab, heir) => HomeServer.convert(SERVER_MAIN, lab.folder, { number: NUMBER, heir })],
+      ['at the next use', () => {}],
+    ])('gives the files of an owner to their private home, %s', async (_when, begin) => {
+      using lab = drvmWith(`mkdir ana data shared .ssh
+        for f in diary ana/f data/f shared/f .ssh/key; do printf $f >$f; done; ln -s ../diary data/up; chmod 600 .ssh/key`);
+      const heir = { id: 'a', name: 'ana' };
+      await begin(lab, heir);
+      await admitAna(lab, heir);
+      expect(lab.sh(ANA, 'cat ana/{diary,f,shared/f,.ssh/key} data/{f,up}; echo >>ana/.ssh/key')).toEqual({
+        status: 0,
+        output: 'diaryana/fshared/f.ssh/keydata/fdiary',
+      });
+      expect(lab.sh(BETO, 'ls; ls -A shared; cat data/f').output).toBe(
+        'ana\ndata\nshared\ncat: data/f: Permission denied\n',
+      );
+      expect(lab.asRoot(`find ana ! -uid ${ANA.uid}; stat -c %a ana ana/.ssh/key`)).toBe('700\n600\n');
     });
 
     test('is undone when a name cannot move, and succeeds afterwards', async () => {

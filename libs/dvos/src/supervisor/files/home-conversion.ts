@@ -6,6 +6,7 @@
  *     3. The group gets the owner's permissions, and relative links are corrected. This is never undone.
  *     4. `/home` passes to the tasks' root, and the journal is removed.
  *
+ * With an heir, the names move to that person's home instead, and step 3 gives the files to their account.
  * Every step can be repeated, so a conversion that was interrupted continues.
  */
 import { execFile, spawn } from 'node:child_process';
@@ -13,7 +14,7 @@ import { once } from 'node:events';
 import { lstat, open, readFile, rmdir, unlink } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { promisify } from 'node:util';
-import { DrvsError, HomeConversion, msg, SHARED_FOLDER, TASK_UID } from '@drvs/contracts';
+import { DrvsError, FIRST_PERSONAL_UID, HomeConversion, msg, SHARED_FOLDER, TASK_UID } from '@drvs/contracts';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { ACL_ATTRIBUTES } from './archive-acls.js';
@@ -30,16 +31,21 @@ export const CONVERSION_JOURNAL = 'conversion.json';
 export const FORMER_STAGING = '.drvs-shared';
 const SHARED = posix.basename(SHARED_FOLDER);
 
-const Journal = z.object({ hadShared: z.boolean(), moves: z.array(z.tuple([z.string(), z.string()])) });
+const Journal = z.object({
+  /** The folder in `/home` that gets the files, and whether it existed. */
+  target: z.string().default(SHARED),
+  hadShared: z.boolean(),
+  moves: z.array(z.tuple([z.string(), z.string()])),
+});
 type Journal = z.infer<typeof Journal>;
 
 /** @throws DrvsError with the reason `HomeConversion.undone` if every file is still in its former place */
 export async function convertHome(
   folder: string,
   calls: FileCalls,
-  { mayRefuse }: z.infer<typeof HomeConversion.params>,
+  { mayRefuse, heir }: z.infer<typeof HomeConversion.params>,
 ): Promise<void> {
-  const conversion = new Conversion(folder, calls, mayRefuse);
+  const conversion = new Conversion(folder, calls, mayRefuse, heir?.name ?? SHARED);
   try {
     await conversion.run();
   } catch (cause) {
@@ -61,6 +67,7 @@ class Conversion {
     private readonly folder: string,
     private readonly calls: FileCalls,
     private readonly mayRefuse: boolean,
+    private readonly target: string,
   ) {
     this.#journalPath = join(folder, CONVERSION_JOURNAL);
   }
@@ -85,17 +92,22 @@ class Conversion {
     this.hasBegun = true;
     try {
       await this.#move(home, journal);
-      await home.setOwner(SHARED, uid, uid);
+      await home.setOwner(journal.target, uid, uid);
     } catch (error) {
       await moveBack(home, journal);
       await unlink(this.#journalPath);
       this.hasBegun = false;
       throw error;
     }
-    await using shared = await home.enter(SHARED, 'write');
-    await shared.inode.setMode(0o2775);
-    await this.calls.shareWithGroup({ uid, gid: uid, groups: [] }, shared.inode);
-    await correctLinks(shared, journal);
+    await using target = await home.enter(journal.target, 'write');
+    const isShared = journal.target === SHARED;
+    await target.inode.setMode(isShared ? 0o2775 : 0o700);
+    if (isShared) await this.calls.shareWithGroup({ uid, gid: uid, groups: [] }, target.inode);
+    await correctLinks(target, journal);
+    if (!isShared) {
+      const change = ['-hR', `--from=+${uid}`, `+${rootUid + FIRST_PERSONAL_UID}`];
+      await promisify(execFile)('chown', [...change, join(this.folder, HOME, journal.target)]);
+    }
     // The homes must inherit nothing.
     for (const name of Object.values(ACL_ATTRIBUTES)) await this.calls.removeAttribute(home.inode, name);
     await home.inode.setMode(0o755);
@@ -106,48 +118,53 @@ class Conversion {
   }
 
   async #plan(home: Directory): Promise<Journal> {
-    if ((await home.stat(SHARED))?.isDirectory() === false) {
+    const { target } = this;
+    if ((await home.stat(target))?.isDirectory() === false) {
       if (this.mayRefuse)
-        throw new DrvsError('StateConflict', msg`${SHARED_FOLDER} exists and is not a directory`, {
+        throw new DrvsError('StateConflict', msg`${`/${HOME}/${target}`} exists and is not a directory`, {
           hint: 'Rename it, and convert the DRVM again.',
         });
-      await home.move(SHARED, home, freeName(SHARED, new Set(await home.names())));
+      await home.move(target, home, freeName(target, new Set(await home.names())));
     }
     await removeEmptyUploadFolder(home);
-    await using shared = await home.enter(SHARED, 'write').catch(unless('ENOENT'));
+    await using folder = await home.enter(target, 'write').catch(unless('ENOENT'));
     const names = await home.names();
-    const present = new Set(await shared?.names());
+    const present = new Set(await folder?.names());
     const taken = new Set([...present, ...names]);
-    const journal: Journal = { hadShared: shared !== null, moves: [] };
+    const journal: Journal = { target, hadShared: folder !== null, moves: [] };
     for (const name of names) {
-      if (name === SHARED || (present.has(name) && (await isLinkTo(home, name, name)))) continue;
+      if (name === target || (present.has(name) && (await isLinkTo(home, name, `${target}/${name}`))))
+        continue;
       journal.moves.push([name, present.has(name) ? freeName(name, taken) : name]);
     }
     await writeDurablyAsync(this.#journalPath, JSON.stringify(journal));
     return journal;
   }
 
-  async #move(home: Directory, { moves }: Journal): Promise<void> {
-    await home.createDirectory(SHARED).catch(unless('EEXIST'));
-    await using shared = await home.enter(SHARED, 'write');
+  async #move(home: Directory, { target, moves }: Journal): Promise<void> {
+    await home.createDirectory(target).catch(unless('EEXIST'));
+    await using folder = await home.enter(target, 'write');
     for (const [from, to] of moves) {
       this.path = `/${HOME}/${from}`;
-      if ((await shared.stat(to)) === null) await home.move(from, shared, to).catch(unless('ENOENT'));
-      if (!from.startsWith('.')) await home.createSymlink(from, `${SHARED}/${to}`).catch(unless('EEXIST'));
+      if ((await folder.stat(to)) === null) await home.move(from, folder, to).catch(unless('ENOENT'));
+      // Everybody can list the links, so a private file gets none. Virtual environments need the path of their folder.
+      const isPrivateFile = target !== SHARED && (await folder.stat(to))?.isFile();
+      if (!from.startsWith('.') && from !== SHARED && !isPrivateFile)
+        await home.createSymlink(from, `${target}/${to}`).catch(unless('EEXIST'));
     }
-    this.path = SHARED_FOLDER;
+    this.path = `/${HOME}/${target}`;
   }
 }
 
-async function moveBack(home: Directory, { moves, hadShared }: Journal): Promise<void> {
-  await using shared = await home.enter(SHARED, 'write').catch(unless('ENOENT'));
-  if (shared === null) return;
+async function moveBack(home: Directory, { target, moves, hadShared }: Journal): Promise<void> {
+  await using folder = await home.enter(target, 'write').catch(unless('ENOENT'));
+  if (folder === null) return;
   for (const [from, to] of moves) {
-    if ((await shared.stat(to)) === null) continue;
-    if (await isLinkTo(home, from, to)) await unlink(home.pathOf(from));
-    await shared.move(to, home, from);
+    if ((await folder.stat(to)) === null) continue;
+    if (await isLinkTo(home, from, `${target}/${to}`)) await unlink(home.pathOf(from));
+    await folder.move(to, home, from);
   }
-  if (!hadShared) await rmdir(home.pathOf(SHARED));
+  if (!hadShared) await rmdir(home.pathOf(target));
   await home.sync();
 }
 
@@ -155,7 +172,7 @@ async function moveBack(home: Directory, { moves, hadShared }: Journal): Promise
 async function undoFormerRelease(home: Directory): Promise<void> {
   await using staging = await home.enter(FORMER_STAGING, 'write');
   for (const name of await staging.names()) {
-    if (await isLinkTo(home, name, name)) await unlink(home.pathOf(name));
+    if (await isLinkTo(home, name, `${SHARED}/${name}`)) await unlink(home.pathOf(name));
     await staging.move(
       name,
       home,
@@ -174,20 +191,21 @@ async function removeEmptyUploadFolder(home: Directory): Promise<void> {
 }
 
 /** A relative link that would now lead to another file gets an absolute target. */
-async function correctLinks(shared: Directory, { moves }: Journal): Promise<void> {
+async function correctLinks(folder: Directory, { target: top, moves }: Journal): Promise<void> {
+  const root = `/${HOME}/${top}`;
   const [newNames, formerNames] = [new Map(moves), new Map(moves.map(([from, to]) => [to, from]))];
-  await using stack = new DirectoryStack(shared);
-  for (const [path, target] of await relativeLinksIn(shared)) {
+  await using stack = new DirectoryStack(folder);
+  for (const [path, target] of await relativeLinksIn(folder)) {
     const names = path.split('/');
-    const former = ['', HOME, formerNames.get(names[0]!) ?? `${SHARED}/${names[0]}`, ...names.slice(1)].join(
+    const former = ['', HOME, formerNames.get(names[0]!) ?? `${top}/${names[0]}`, ...names.slice(1)].join(
       '/',
     );
     const wanted = posix
       .resolve(former, '..', target)
-      .replace(/^\/home\/([^/]+)/, (top, name) =>
-        name === SHARED ? top : `${SHARED_FOLDER}/${newNames.get(name) ?? name}`,
+      .replace(/^\/home\/([^/]+)/, (_, name) =>
+        name === top ? root : `${root}/${newNames.get(name) ?? name}`,
       );
-    if (posix.resolve(SHARED_FOLDER, path, '..', target) === wanted || names.length > MAX_DEPTH) continue;
+    if (posix.resolve(root, path, '..', target) === wanted || names.length > MAX_DEPTH) continue;
     const [directory, draft] = [await stack.moveTo(names.slice(0, -1), 'write'), temporaryName()];
     await directory
       .createSymlink(draft, wanted)
@@ -207,9 +225,8 @@ async function relativeLinksIn({ inode }: Directory): Promise<[path: string, tar
   ]);
 }
 
-const isLinkTo = async (home: Directory, name: string, sharedName: string): Promise<boolean> =>
-  !name.startsWith('.') &&
-  (await home.target(name).catch(unless('ENOENT', 'EINVAL'))) === `${SHARED}/${sharedName}`;
+const isLinkTo = async (home: Directory, name: string, path: string): Promise<boolean> =>
+  !name.startsWith('.') && (await home.target(name).catch(unless('ENOENT', 'EINVAL'))) === path;
 
 /** `NAME.1`, or the next free number. It is added to `taken`. */
 function freeName(name: string, taken: Set<string>): string {

@@ -1,7 +1,8 @@
-/** Ends the login tasks, consoles and applications of people who have lost their account or their access to the DRVM. */
+/** Ends the sessions of people who have lost their account or their access to the DRVM, and stops their other tasks. */
 import type { LinuxSpec } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { SIGCONT, SIGSTOP } from '../../processes/signals.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import { isOfFormerUser } from './former-users.js';
@@ -47,6 +48,7 @@ export function watchSessions(deps: WatchDeps): void {
   };
   const timer = setInterval(() => {
     if (!deps.acceptsWork()) return;
+    haltWorkOfFormerUsers(deps);
     const before = checked;
     checked = { ...spec().linux! };
     const mayHaveReturned = (task: Task): boolean => isOfFormerUser(before, task.record) && isRecent(task);
@@ -74,9 +76,26 @@ export function watchSessions(deps: WatchDeps): void {
 function tasksOfFormerUsers({ table, spec }: WatchDeps): Task[] {
   const { linux } = spec();
   if (linux?.formerUsers === undefined) return [];
-  const mustEnd = (task: Task): boolean =>
-    isSession(task) ||
-    task.record.application !== undefined ||
-    (linux.endsWorkOfFormerUsers === true && !task.record.queued);
-  return table.alive().filter((task) => isOfFormerUser(linux, task.record) && mustEnd(task));
+  return table.alive().filter((task) => isOfFormerUser(linux, task.record) && mustEnd(linux, task));
+}
+
+const mustEnd = (linux: LinuxSpec, task: Task): boolean =>
+  isSession(task) ||
+  task.record.application !== undefined ||
+  (linux.endsWorkOfFormerUsers === true && !task.record.queued);
+
+/** Stops the tasks that need not end, until their person has access again. */
+function haltWorkOfFormerUsers({ table, spec }: WatchDeps): void {
+  const { linux } = spec();
+  for (const task of table.alive()) {
+    const { record } = task;
+    if (task.state !== 'running' || task.isTerminating) continue;
+    const isHalted = (isOfFormerUser(linux, record) && !mustEnd(linux!, task)) || undefined;
+    // It is repeated, because a colleague, the disk brake or a restart may have set the task going.
+    if (isHalted) task.session.signal(SIGSTOP);
+    else if (record.isHalted) task.session.signal(SIGCONT);
+    if (isHalted === record.isHalted) continue;
+    record.isHalted = isHalted;
+    table.saveLater(task);
+  }
 }

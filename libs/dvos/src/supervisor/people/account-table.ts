@@ -3,11 +3,12 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
-  AccountName,
   Asker,
   DrvsError,
   FIRST_PERSONAL_UID,
+  Heir,
   MAX_ACCOUNTS,
+  mayNameAccount,
   msg,
   StoredAccount,
   TaskAccount,
@@ -21,8 +22,6 @@ import { requireReadable } from '../state/task-journal.js';
 const FILE = 'accounts.json';
 const VERSION = 1;
 const Stored = z.object({ version: z.int(), accounts: z.array(StoredAccount).default([]) });
-/** They name system accounts, or the group's folder. */
-const RESERVED_NAMES = ['root', 'user', 'nobody', 'shared'];
 
 /** The copy at the top of `/home`. */
 export const ACCOUNTS_COPY = '.drvs-accounts.json';
@@ -36,14 +35,15 @@ export class AccountTable {
     public all: readonly StoredAccount[],
   ) {}
 
-  static async read(state: StateFolder): Promise<AccountTable> {
+  /** @param heir gets the first uid of a new table, to which the conversion gives the former files */
+  static async read(state: StateFolder, heir?: Heir): Promise<AccountTable> {
     const path = join(state.path, FILE);
     const text = await state.guard(() => readFile(path, 'utf8').catch(ifMissing(null)));
     const table = new AccountTable(
       state,
       text ? requireReadable(path, Stored.parse(JSON.parse(text)), VERSION).accounts : [],
     );
-    if (text === null) await table.#store([]);
+    if (text === null) await table.#store(heir ? withAccount([], heir.name, heir.id) : []);
     return table;
   }
 
@@ -158,7 +158,7 @@ function withAccount(
   personId: string | null,
   known?: Partial<StoredAccount>,
 ): StoredAccount[] {
-  if (!AccountName.safeParse(name).success || RESERVED_NAMES.includes(name))
+  if (!mayNameAccount(name))
     throw new DrvsError('NotAllowed', msg`${name} cannot be the name of an account in a DRVM`, {
       hint: 'Ask an administrator for a user with another name. The names root, user, nobody and shared are reserved.',
     });

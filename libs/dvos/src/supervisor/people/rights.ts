@@ -22,11 +22,15 @@ export interface Work {
 export class Rights {
   /** By name. */
   readonly #managers = new Map<string, Deadline>();
+  /** By name: those whose files, such as `.bashrc`, a limited token may have written. */
+  readonly #exposed = new Set<string>();
   readonly #audited = new Map<string, Deadline>();
 
   constructor(private readonly deps: Pick<TermOptions, 'emit' | 'peers' | 'spec'>) {}
 
-  note(name: string, { access, isLimited }: Asker): void {
+  note(name: string, { access, isLimited, isAccountExposed }: Asker): void {
+    // A connection that was opened before the token's first use does not bring the API's mark.
+    if (isAccountExposed || (isLimited && access === 'use')) this.#exposed.add(name);
     if (access === 'manage') this.#managers.set(name, new Deadline(MANAGES_FOR_MS));
     else if (!isLimited) this.#managers.delete(name);
   }
@@ -38,7 +42,7 @@ export class Rights {
 
   /** Whether the commands of a task have a manager's rights. */
   managesIn({ rights, user = '' }: TaskRecord): boolean {
-    return rights === 'manager' && this.isManager(user);
+    return rights === 'manager' && this.isManager(user) && !this.#exposed.has(user);
   }
 
   /**

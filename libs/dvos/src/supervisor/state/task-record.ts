@@ -67,6 +67,8 @@ export const TaskRecord = z.object({
   pinned: z.string().optional(),
   /** Processes of it were stopped at the disk limit, and wait for SIGCONT. */
   isBraked: z.boolean().optional(),
+  /** It was stopped because its person lost access to the DRVM. */
+  isHalted: z.boolean().optional(),
   /** The memory limit has killed one of its processes. */
   hasMemoryKills: z.boolean().optional(),
   /** Used by its containers that are gone. */

@@ -1,4 +1,4 @@
-import { Alert, Button } from '@mantine/core';
+import { Alert, Button, Checkbox } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -16,9 +16,11 @@ export function RecoveryHold() {
   const { data, refresh } = usePolledQuery({ query: RecoveryQuery }, REFRESH_MS);
   const [, confirm] = useMutation(ConfirmRecoveryMutation);
   const [isConfirming, setConfirming] = useState(false);
+  const [keepCredentials, setKeepCredentials] = useState(false);
   if (!data?.recovery.restoredAt) return null;
-  const { restoredAt, leases, deletions, silentNodes } = data.recovery;
+  const { restoredAt, leases, deletions, silentNodes, users, tokens, sshKeys } = data.recovery;
   const held = [
+    t('credentials', { users, tokens, sshKeys }),
     t('retention'),
     ...leases.map(({ tenant, drvm, endsAt }) => t('lease', { tenant, drvm, at: moment(endsAt) })),
     ...deletions.map((drvm) => t('deletion', { drvm })),
@@ -40,10 +42,17 @@ export function RecoveryHold() {
           title={t('confirm')}
           what={t('effect', { count: deletions.length })}
           does={t('confirm')}
-          act={() => confirm({})}
+          act={() => confirm({ keepCredentials })}
           onClose={() => setConfirming(false)}
           onDone={refresh}
-        />
+        >
+          <Checkbox
+            label={t('keepCredentials')}
+            description={t('keepCredentialsHint')}
+            checked={keepCredentials}
+            onChange={(event) => setKeepCredentials(event.currentTarget.checked)}
+          />
+        </ConfirmDialog>
       )}
     </Alert>
   );
