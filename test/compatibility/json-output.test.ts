@@ -41,17 +41,6 @@ const NOT_IN_SCRIPT = [
   ...['node refresh', 'image capture', 'guest set', 'account transfer'],
   // They need a guest, so stored/imported-guests.ts compares their fields.
   ...['guest list', 'guest export'],
-  // New in 0.5.0. The recorded results are still those of 0.4.0, so add these to the script when you record again.
-  ...['site', 'job report', 'job script', 'job again', 'job uhold', 'job loans', 'account limit'],
-  ...[
-    'project list',
-    'project set',
-    'project remove',
-    'app list',
-    'app add',
-    'app remove',
-    'user allow-link',
-  ],
   // They run on the API's host, without the API.
   ...['user recover', 'secret rekey'],
 ];
