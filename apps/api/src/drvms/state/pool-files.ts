@@ -119,9 +119,13 @@ export class PoolFiles {
   async *nodesOf(drvm: DrvmRow): AsyncGenerator<{ id: string; name: string }> {
     const { node } = primarySliceOf(drvm);
     const upSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
-    if (node.lastSeenAt !== null && node.lastSeenAt > upSince) yield node;
     const nodes = this.database.unrestricted.node;
-    const own = await nodes.findUnique({ where: { id: node.id }, select: { traits: true } });
+    // The caller's row may be minutes old, as in the capture of an image.
+    const own = await nodes.findUnique({
+      where: { id: node.id },
+      select: { traits: true, lastSeenAt: true },
+    });
+    if (own?.lastSeenAt && own.lastSeenAt > upSince) yield node;
     const pools = own?.traits.filter((trait) => trait.startsWith('pool:')) ?? [];
     yield* await nodes.findMany({
       where: { id: { not: node.id }, lastSeenAt: { gt: upSince }, traits: { hasSome: pools } },
