@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs';
 import { DrvsError, MOOSEFS_TRAIT, STILL_TRYING } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { requestFrom } from '../../apps/api/src/backups/steps/drvm-definition.js';
-import { checkSharedAccounts } from '../../apps/api/src/monitoring/diagnosis/account-check.js';
+import {
+  checkOpenGuests,
+  checkSharedAccounts,
+} from '../../apps/api/src/monitoring/diagnosis/account-check.js';
 import { buildCommandLine, runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 
@@ -203,4 +206,14 @@ test("an owner's account is not opened to the department, and doctor names the a
     detail: expect.stringContaining('biology~old, biology~own'),
     remedy: expect.stringContaining('drvs account convert'),
   });
+
+  expect(await checkOpenGuests(db)).toBeUndefined();
+  await db.drvm.updateMany({ where: { name: { in: ['old', 'own'] } }, data: { dvos: 'vm' } });
+  expect(await checkOpenGuests(db)).toMatchObject({
+    status: 'warning',
+    detail: expect.stringMatching(/has sudo.* in biology~old$/),
+    remedy: expect.stringContaining('drvs drvm owner'),
+  });
+  await rest('PUT', 'drvms/old/owner', { owner: 'ana' });
+  expect(await checkOpenGuests(db)).toBeUndefined();
 });

@@ -48,3 +48,18 @@ export async function checkSharedAccounts(tx: Transaction): Promise<Verdict | un
     msg`Run \`drvs account convert NAME\`, which stops the DRVM and gives each person a private home.`,
   );
 }
+
+/** Names the `vm` DRVMs that are open to a department of several people. A share is its owner's choice of one person or group. */
+export async function checkOpenGuests(tx: Transaction): Promise<Verdict | undefined> {
+  const drvms = await tx.$queryRaw<{ name: string }[]>`
+    SELECT t.name || '~' || d.name AS name FROM drvm d JOIN tenant t ON t.id = d.tenant_id
+    WHERE d.dvos = 'vm' AND NOT d.is_private
+      AND (SELECT count(*) FROM app_user WHERE tenant_id = d.tenant_id AND NOT restricted) > 1
+    ORDER BY 1`;
+  if (drvms.length === 0) return undefined;
+  const names = drvms.map(({ name }) => name);
+  return warning(
+    msg`every member of the department has sudo, and can read and change all files, in ${someOf(names, MAX_NAMED)}`,
+    msg`Run \`drvs drvm owner NAME USER\`, which makes the DRVM private, and \`drvs drvm share\` for each other person who needs it.`,
+  );
+}

@@ -8,7 +8,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
-import { checkCourseAccounts, checkSharedAccounts } from './account-check.js';
+import { checkCourseAccounts, checkOpenGuests, checkSharedAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import { checkCpus } from './cpu-check.js';
 import type { Verdict } from './findings.js';
@@ -63,6 +63,7 @@ export class DiagnosisService {
         'pool-capacity': await checkPoolCapacity(tx),
         images: await checkImages(tx, this.links),
       }),
+      ...findingsOf('cluster', { 'shared-accounts': await checkOpenGuests(tx) }),
       ...checkCpus(
         await tx.node.findMany({
           select: { name: true, foundTraits: true, inventory: true },
