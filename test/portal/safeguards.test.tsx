@@ -6,6 +6,7 @@ import { DepartmentDialog } from '../../apps/portal/src/app/(portal)/departments
 import { RoleDialog } from '../../apps/portal/src/app/(portal)/departments/role-dialog.js';
 import { DrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/[name]/drvm-screen.js';
 import { NameDialog } from '../../apps/portal/src/app/(portal)/drvms/[name]/files/name-dialog.js';
+import { GuestsPanel } from '../../apps/portal/src/app/(portal)/drvms/[name]/guests-panel.js';
 import { FormDialog } from '../../apps/portal/src/parts/form-dialog.js';
 import { OperationActions } from '../../apps/portal/src/parts/operation-actions.js';
 import { PENDING } from './support/fixture-api.js';
@@ -103,6 +104,17 @@ describe('the portal asks before', () => {
     expect(api.callsOf('killProcess')).toEqual([]);
     await pressInDialog(/^Terminate/);
     await waitFor(() => expect(api.callsOf('killProcess')).toMatchObject([{ pid: 7 }]));
+  });
+
+  it('it resets a guest', async () => {
+    const sizes = { localMemoryMiB: 0, remoteMemoryMiB: 0, pagingBytesPerSecond: 0 };
+    const guests = [{ name: 'guest1', state: 'off', address: '198.18.1.1', ...sizes }];
+    const api = await show(<GuestsPanel drvm="aula" mayUse />, { api: { guests, controlGuest: PENDING } });
+    await press('Reset');
+    await screen.findByText(/All its files are lost/);
+    expect(api.callsOf('controlGuest')).toEqual([]);
+    await pressInDialog('Reset');
+    await waitFor(() => expect(api.callsOf('controlGuest')).toMatchObject([{ guest: 'guest1' }]));
   });
 
   it('it retries a drain, and previews it', async () => {

@@ -57,11 +57,11 @@ test(
   TIMEOUT_MS,
 );
 
-test(
-  'without a terminal, a command that would ask refuses and sends nothing',
-  async () => {
+test.each(['drvm delete', 'guest reset'])(
+  'without a terminal, %s refuses and sends nothing',
+  async (command) => {
     await using api = await startApi();
-    const refused = await runCommand(['drvm', 'delete', 'a', '--json'], { DRVS_URL: api.url });
+    const refused = await runCommand([...command.split(' '), 'a', '--json'], { DRVS_URL: api.url });
     expect(refused.code).toBe(2);
     expect(JSON.parse(refused.stderr)).toMatchObject({
       code: 'ConfirmationRequired',
