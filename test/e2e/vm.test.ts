@@ -3,6 +3,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { putFile } from '../support/drvm-files.js';
+import { labTest } from '../support/lab.js';
 import { startTask } from '../support/linux-stack.js';
 import { words } from '../support/stack.js';
 import { stackSql } from '../support/stack-sql.js';
@@ -89,6 +90,25 @@ describeOnNodes('A vm DRVM', 2, () => {
       .filter((kind) => kind.startsWith('guest.'));
     expect(kinds.sort()).toEqual(['guest.not-frozen', ...Array(3).fill('guest.power-cut')]);
     await drvs('drvm delete lab --yes');
+  });
+
+  labTest('becomes an image without its homes and its swap, whose copy boots and takes a login', async () => {
+    await create('--cpu 1 --memory 512Mi --shutdown-timeout 1s', 'original');
+    const prepare = `echo private >key; sudo sh -ec 'echo shared >/opt/lesson; umask 77; yes memory | head -c 8M >/swap
+      mkswap -q /swap; swapon /swap; echo /swap none swap sw >>/etc/fstab'`;
+    await sh(prepare, 'guest1', 'original');
+    expect(await warningOf('image capture course original')).toBeUndefined();
+    await create('--cpu 1 --memory 512Mi --shutdown-timeout 1s --image course', 'copy');
+    await until('its agent responds', async () => (await guests('copy'))[0].hasAgent);
+    const check =
+      'id -un; find /home -name key; cat /opt/lesson; sudo grep -c memory /swap || :; sudo swapon -a';
+    expect(await sh(`${check}; grep -o ^/swap /proc/swaps`, 'guest1', 'copy')).toBe(
+      'user\nshared\n0\n/swap\n',
+    );
+    const login = stack.spawn(words('console copy'));
+    login.stdin.end('echo "$(id -un) $PWD" | tee mine; exit\n');
+    expect(await text(login.stdout)).toContain('user /home');
+    for (const name of ['original', 'copy']) await drvs(`drvm delete ${name} --yes`);
   });
 
   test.each([
