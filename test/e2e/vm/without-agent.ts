@@ -141,6 +141,8 @@ export function withoutAgentTests() {
     await drvs(`guest export three --output ${local('three.qcow2')}`);
     expect(await qemuImg('compare three-disk2.qcow2 data.raw')).toBe('Images are identical.\n');
     expect(await qemuImg('info three-disk3.qcow2')).toContain('64 MiB');
+    await drvs('drvm restore three one --yes');
+    expect(await press('', 'three')).toEqual({ disk: 1, memory: 0 });
     await drvs('drvm delete three --yes');
   });
 

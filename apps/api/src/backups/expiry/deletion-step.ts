@@ -58,5 +58,7 @@ export function nextDeletionStep(facts: DeletionFacts, nowMs: number): DeletionS
   if (fault !== undefined) return { do: isRecent ? 'wait' : 'back-up', fault };
   if (!isVerified) return { do: 'back-up' };
   if (deletionFailedAtMs !== null) return { do: isRetryDue(deletionFailedAtMs) ? 'delete' : 'wait' };
-  return { do: isRecent ? 'delete' : 'back-up' };
+  // Snapshots and hand-outs change a stopped DRVM without an operation.
+  const { isOutdated } = latest.params as { isOutdated?: boolean };
+  return { do: isRecent && !isOutdated ? 'delete' : 'back-up' };
 }

@@ -41,8 +41,7 @@ export class GuestDisks {
     if (drvm.state !== 'stopped') return (await this.primary.call(drvm, method, params)).result;
     refuseUnfinishedRestore(drvm);
     const send = (): Promise<unknown> => this.#callPool(drvm, method, params);
-    const isRestore = (params as { action?: string }).action === 'restore';
-    const result = await (isRestore ? this.poolFiles.changing(drvm.id, send) : send());
+    const result = await (method === 'guest.snapshot' ? this.poolFiles.changing(drvm.id, send) : send());
     return PoolDiskMethods[method].result.parse(result) as ContainerResult<M>;
   }
 
@@ -75,7 +74,7 @@ export class GuestDisks {
     });
   }
 
-  /** @returns false if the homes in that copy cannot be found or read */
+  /** @returns false if the homes or the swap in that copy cannot be found or read */
   async emptyHomes(drvm: DrvmRow, copy: CopyOfGuest, signal: AbortSignal): Promise<boolean> {
     const result = await this.#callPool(drvm, 'guest.emptyHomes', copy, {
       signal,

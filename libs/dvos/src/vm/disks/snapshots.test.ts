@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { describeWith } from '../../../../../test/support/requirements.js';
 import { program } from '../../host/programs.js';
 import { copyFiles } from './copies.js';
+import { copySnapshots } from './snapshot-copies.js';
 import { changeSnapshot, listSnapshots } from './snapshots.js';
 
 describeWith('qemu')('The snapshot of a stopped guest with two disks', () => {
@@ -74,6 +75,55 @@ describeWith('qemu')('The snapshot of a stopped guest with two disks', () => {
     const names = await listSnapshots([disk]);
     expect(names).toEqual(['one', ...Array(3).fill(expect.stringMatching(/^before-restore-/))]);
     expect(names).not.toContain(first);
+  }, 60_000);
+
+  test('is in the copies for a backup, with its size and firmware, and shares their data', async () => {
+    const write = (name) =>
+      `head -c 4M /dev/urandom >${name}; qemu-img convert -n -O qcow2 ${name} guest1.qcow2`;
+    await run(`mkdir home; head -c 8M /dev/urandom >base; qemu-img convert -O qcow2 base image
+      mv *.qcow2 home; cd home; qemu-img create -f qcow2 -F qcow2 -b ../image guest1.qcow2`);
+    const inHome = {
+      number: 1,
+      run: (...words) => run(...words.map((word) => String(word).replaceAll('/pool/home', `${cwd}/home`))),
+    };
+    const take = async (name, script) => {
+      await run(
+        `cd home; ${script}; echo "$1" >guest1.firmware; qemu-img convert guest1.qcow2 "../$1.raw"`,
+        name,
+      );
+      if (name !== 'present') await changeSnapshot({ ...deps, disks: [inHome] }, { name, action: 'create' });
+    };
+    await take('1', ':');
+    await take(
+      'a "large", año',
+      `qemu-img resize guest1.qcow2 1G; ${write('data')}
+      qemu-img convert -n data --target-image-opts driver=raw,offset=$((900 << 20)),file.driver=qcow2,file.file.filename=guest1.qcow2`,
+    );
+    await take(
+      'present',
+      `qemu-img snapshot -a drvs:1 guest1.qcow2; qemu-img resize guest1.qcow2 16M; ${write('data')}`,
+    );
+
+    await copyFiles(inHome, `${cwd}/copy`, 2);
+    await copySnapshots(inHome, `${cwd}/copy`);
+    await run('rm -r home image; mv copy home; for file in home/*.qcow2; do qemu-img check $file; done');
+    expect(Number.parseInt(await run('du -m home/guest1.qcow2'), 10)).toBeLessThan(24);
+    expect(await listSnapshots([inHome])).toEqual(['1', 'a "large", año']);
+    for (const name of ['present', '1', 'a "large", año']) {
+      if (name !== 'present') await changeSnapshot({ ...deps, disks: [inHome] }, { name, action: 'restore' });
+      const compare = `qemu-img compare home/guest1.qcow2 "$1.raw"; cat home/guest1.firmware`;
+      expect(await run(compare, name)).toBe(`Images are identical.\n${name}`);
+    }
+  }, 60_000);
+
+  test('makes a backup start again if it is deleted while it is copied', async () => {
+    await copyFiles(disk, `${cwd}/copy`, 2);
+    const deleting = (script, ...args) =>
+      run(script, ...args).finally(() => args.length > 3 && change('delete'));
+    await expect(copySnapshots({ number: 1, run: deleting }, `${cwd}/copy`)).rejects.toMatchObject({
+      code: 'ContainerUnreachable',
+      message: expect.stringContaining('was deleted during the backup'),
+    });
   }, 60_000);
 
   test('does not count if only one has it, and can be made again', async () => {

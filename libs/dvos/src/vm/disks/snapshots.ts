@@ -95,13 +95,17 @@ async function remove({ number, qmp, run, lists }: Listed, name: string): Promis
   }
 }
 
+/** What the name of a snapshot's copy of the flash ends with, after the stem. */
+export const flashCopyEnding = (tag: string): string =>
+  `.firmware.${Buffer.from(tag.slice(SNAPSHOT_PREFIX.length)).toString('hex')}`;
+
 async function applyToFlash(
   disks: readonly GuestDisk[],
   { name, action }: Params<'guest.snapshot'>,
 ): Promise<void> {
   for (const { number, run } of disks) {
-    const flash = `${guestStem(number)}.firmware`;
-    await run(FLASH_SCRIPTS[action], flash, `${flash}.${Buffer.from(name).toString('hex')}`);
+    const stem = guestStem(number);
+    await run(FLASH_SCRIPTS[action], `${stem}.firmware`, stem + flashCopyEnding(SNAPSHOT_PREFIX + name));
   }
 }
 

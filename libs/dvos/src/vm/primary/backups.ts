@@ -1,4 +1,4 @@
-/** A backup is a copy of each disk at one instant, with the image under it. The copies wait in the pool until they are read. */
+/** A backup is a copy of each disk at one instant, with the image under it and its snapshots. The copies wait in the pool until they are read. */
 
 import { join } from 'node:path';
 import { hostUidOf, TASK_UID, withBody } from '@drvs/contracts';
@@ -8,8 +8,9 @@ import type { ArchiveMethods } from '../../driver/methods.js';
 import { RESTORED } from '../../driver/suspension.js';
 import { IDLE_MS, restarted } from '../../supervisor/files/home-archives.js';
 import { HomeExport } from '../../supervisor/files/home-export.js';
+import { copySnapshots } from '../disks/snapshot-copies.js';
 import { copyDisks } from './disk-copies.js';
-import { cancelBackup } from './disks.js';
+import { cancelBackup, diskOf } from './disks.js';
 import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
 import { discardSaved } from './suspension.js';
@@ -69,9 +70,7 @@ export class GuestBackups {
 
   #begin(session: string): Export {
     const { slice, spec } = this.guests.deps;
-    const copied = this.#end().then(() =>
-      copyDisks(this.guests, this.guests.all, `/pool/${FOLDER}/${session}/home`, 'its backup'),
-    );
+    const copied = this.#end().then(() => this.#copy(`/pool/${FOLDER}/${session}/home`));
     const tree = new HomeExport({
       folder: join(slice.layout.poolFolder, FOLDER, session),
       owner: hostUidOf(spec().linux!, TASK_UID),
@@ -79,6 +78,14 @@ export class GuestBackups {
     const idle = setTimeout(() => this.#end().catch(logFailure('ending a backup')), IDLE_MS).unref();
     this.#export = { session, sequence: 0, copied, tree, idle };
     return this.#export;
+  }
+
+  /** @returns warnings */
+  async #copy(folder: string): Promise<string[]> {
+    const { guests } = this;
+    const warnings = await copyDisks(guests, guests.all, folder, 'its backup');
+    for (const guest of guests.all) await copySnapshots(diskOf(guests, guest), folder);
+    return warnings;
   }
 
   #end(): Promise<void> {
