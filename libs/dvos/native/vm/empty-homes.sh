@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Removes people's files and swapped memory from the copies of a guest's disks, and keeps nothing that was deleted. It runs in a jail.
-# Arguments: the qcow2 files. Prints `emptied`, or `unsupported` if the homes are not in a root file system of ext2, ext3 or ext4,
+# Arguments: the qcow2 files. Prints `emptied`, or `unsupported` if a folder that it empties is not in a root file system of ext2, ext3 or ext4,
 # or if fstab lists more swap areas than were found.
 set -eu
 export PATH="$PATH:/usr/sbin:/sbin" LC_ALL=C EXT2FS_NO_MTAB_OK=1
@@ -99,6 +99,8 @@ empty_files() {
   done <large
 }
 
+# Mount points on which a folder that `empty_homes` names would be outside the root file system.
+EMPTIED_MOUNTS='/((home|root|tmp|var/tmp|var/lib/cloud|var/log/journal)[/ ]|var(/lib|/log)?/? )'
 PAGE=4096
 SWAP_MARK=$((PAGE - 512))
 echo 2 >root
@@ -121,7 +123,7 @@ for disk; do
     repair
     if echo 'stat /etc/passwd' | debug | grep -q '^Inode'; then
       echo 'cat /etc/fstab' | debug | sed -E 's/[[:space:]]+/ /g; s/^ //; /^#/d' >fstab
-      if grep -Eq '^[^ ]+ /(home|root)[/ ]' fstab || echo 'stat /home' | debug | grep -q 'Type: symlink'; then
+      if grep -Ev '^[^ ]+ [^ ]+ tmpfs( |$)' fstab | grep -Eq "^[^ ]+ $EMPTIED_MOUNTS" || echo 'stat /home' | debug | grep -q 'Type: symlink'; then
         echo unsupported
         exit
       fi

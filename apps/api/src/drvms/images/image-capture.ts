@@ -54,7 +54,7 @@ export class ImageCapture {
         if (!withHomes && !(await this.disks.emptyHomes(drvm, copy, signal))) {
           throw new DrvsError(
             'StateConflict',
-            msg`the homes or the swap of ${guest} cannot be left out of the image: the homes must be in a root file system of ext2, ext3 or ext4 that the node can read, and each swap area of /etc/fstab must be a plain partition or a file in such a file system`,
+            msg`the homes or the swap of ${guest} cannot be left out of the image: the homes, /tmp and /var must be in a root file system of ext2, ext3 or ext4 that the node can read, and each swap area of /etc/fstab must be a plain partition or a file in such a file system`,
             {
               hint: 'Remove what is private yourself, and capture it with its homes (--with-homes). The node needs e2fsprogs.',
             },

@@ -14,7 +14,7 @@ const run = async (script, ...args) =>
 
 const TREE = `mkdir -p root/etc root/opt root/root root/home/.ssh root/home/ubuntu/a/b
 echo 'ubuntu:x:1000:1000::/home/ubuntu:/bin/sh' >root/etc/passwd
-echo '/dev/vda1 / ext4 defaults 0 1' >root/etc/fstab
+printf '%s\\n' '/dev/vda1 / ext4 defaults 0 1' 'tmpfs /tmp tmpfs' '/dev/vdb /var/lib/mysql ext4' >root/etc/fstab
 echo program >root/opt/tool; ln root/opt/tool root/home/.ssh/linked; ln -s /opt root/home/SECRET-link
 for file in home/.ssh/key home/ubuntu/a/b/SECRET-name 'home/two
 lines' root/.bash_history opt/deleted; do echo SECRET-content >"root/$file"; done`;
@@ -80,6 +80,10 @@ describeWith('qemu')('Emptying the homes in the copy of a disk', () => {
       '/home is mounted from elsewhere',
       `${TREE}\necho '/dev/vg/home /home xfs' >>root/etc/fstab\n${disk(0)}`,
     ],
+    ...['/tmp', '/var', '/var/log/'].map((path) => [
+      `${path} is a partition`,
+      `${TREE}\necho '/dev/vda2 ${path} ext4 defaults' >>root/etc/fstab\n${disk(0)}`,
+    ]),
     ['no root file system can be read', 'qemu-img create -f qcow2 guest1.qcow2 8M'],
   ])('reports a failure if %s', async (_, script) => {
     await run(script);
