@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,28 +24,26 @@ describeWith('restic')('Automatic backups', () => {
   let admin: ApiClient;
   let warnings: string[] = [];
   let beforeExport = async () => {};
+  let tree: object[] | undefined;
   let lastMail = 0n;
   const folder = mkdtempSync(join(tmpdir(), 'drvs-expiry-'));
 
-  /** Each DRVM has one file, which holds its id. */
+  /** Without `tree`, each DRVM has one file, which holds its id. */
   async function containerCall(drvmId, method, params) {
-    const file = Buffer.from(`thesis of ${drvmId}`);
+    const files = tree ?? [{ path: 'a', text: `thesis of ${drvmId}` }];
+    const body = Buffer.from(files.map(({ text = '' }) => text).join(''));
     if (method === 'archive.beginExport')
-      return beforeExport().then(() => ({ files: 1, bytes: file.length }));
+      return beforeExport().then(() => ({ files: files.length, bytes: body.length }));
     if (method === 'archive.read') {
       if (params.sequence > 0) return { pieces: [], warnings };
       const times = { modifiedMs: 0, modifiedNanos: 0 };
-      const entry = {
-        path: 'a',
-        kind: 'file',
-        target: '',
-        size: file.length,
-        mode: 0o644,
-        uid: 0,
-        gid: 0,
-        ...times,
-      };
-      return withBody({ pieces: [{ entry, offset: 0, length: file.length }] }, file);
+      const usual = { kind: 'file', target: '', mode: 0o644, uid: 0, gid: 1_000, ...times };
+      const pieces = files.map(({ text = '', ...rest }) => ({
+        entry: { ...usual, size: text.length, ...rest },
+        offset: 0,
+        length: text.length,
+      }));
+      return withBody({ pieces }, body);
     }
     if (method.startsWith('archive.')) return {};
     throw new DrvsError('NotFound', `no ${method} here`);
@@ -118,7 +117,7 @@ describeWith('restic')('Automatic backups', () => {
       });
   });
   afterEach(async () => {
-    [warnings, beforeExport] = [[], async () => {}];
+    [warnings, beforeExport, tree] = [[], async () => {}, undefined];
     await db.lease.deleteMany();
     await mails();
   });
@@ -248,6 +247,59 @@ describeWith('restic')('Automatic backups', () => {
     expect((await mails()).at(-1)).toBe(
       'dean@x.edu [DRVS] saved has been deleted. You can download its files',
     );
+  });
+
+  test('each person with a personal account is told, and gets back only what they could read', async () => {
+    const id = await expired('hpc');
+    const accounts = [];
+    for (const name of ['eva', 'fer', 'idle', 'gone']) {
+      const data = { name, role: 'member', email: `${name}@x.edu`, tenantId: site.tenantId, passwordHash: '' };
+      const user = await db.user.create({ data });
+      if (name === 'idle') continue;
+      await (await clientOf(name)).delete('/drvms/hpc/files?path=/a');
+      accounts.push({ name, uid: 2_000 + accounts.length, personId: user.id });
+    }
+    await db.user.update({ where: { name: 'gone' }, data: { restricted: true } });
+    await until('the loss of access is recorded', () => db.drvmUser.count({ where: { leftAt: { not: null } } }));
+    await db.$executeRaw`UPDATE drvm SET request = request || '{"accounts": "personal"}' WHERE id = ${id}::uuid`;
+    const [eva, fer] = [{ uid: 2_000 }, { uid: 2_001 }];
+    const closed = { kind: 'directory', mode: 0o700 };
+    tree = [
+      { path: 'home', kind: 'directory', mode: 0o755 },
+      { path: 'home/.drvs-accounts.json', text: JSON.stringify(accounts) },
+      { path: 'home/eva', ...eva, ...closed },
+      { path: 'home/eva/key', ...eva, text: 'SECRET' },
+      { path: 'home/eva/paper', ...fer, text: 'joint paper' },
+      { path: 'home/fer', ...fer, ...closed },
+      { path: 'home/fer/moved', ...eva, mode: 0o600, text: 'SECRET' },
+      { path: 'home/fer/paper', ...fer, kind: 'link', target: 'home/eva/paper' },
+      { path: 'home/fer/thesis', ...fer, mode: 0o600, text: 'thesis' },
+      { path: 'home/fer.2009', uid: 2_009, kind: 'directory', mode: 0o755 },
+      { path: 'home/shared', kind: 'directory', mode: 0o2775 },
+      { path: 'home/shared/acl', ...eva, text: 'SECRET', acl: 'user::rw-,user:2001:---,group::r--,mask::r--,other::r--' },
+      { path: 'home/shared/data', ...eva, text: 'data' },
+      { path: 'home/shared/private', ...eva, ...closed },
+      { path: 'home/shared/private/notes', ...eva, text: 'SECRET' },
+    ];
+    const toAll = (subject) => ['dean', 'eva', 'fer'].map((name) => `${name}@x.edu [DRVS] ${subject}`);
+
+    await check();
+    expect(await mails()).toEqual(toAll('The lease of hpc has ended, and the DRVM will be deleted'));
+    expect(await noticesOf('fer')).toMatchObject([{ kind: 'ended', drvm: 'hpc' }]);
+    await check(2);
+    expect(await mails()).toEqual(toAll('hpc has been deleted. You can download its files'));
+
+    const [{ backup }] = await noticesOf('fer');
+    const { token } = await clientOf('fer');
+    const settings = { DRVS_URL: site.api.url, DRVS_TOKEN: token };
+    expect(await runInProcess(['backup', 'download', 'hpc'], folder, settings)).toMatchObject({ code: 0 });
+    const tar = (option) => execFileSync('tar', [option, join(folder, 'hpc.tar.gz')], { encoding: 'utf8' });
+    expect(tar('-tf').trim().split('\n')).toEqual(
+      ['fer', 'fer/thesis', 'shared', 'shared/data', 'fer/paper'].map((name) => `./home/${name}`),
+    );
+    expect(tar('-xOf')).toBe('thesisdatajoint paper');
+    for (const name of ['idle', 'gone'])
+      (await (await clientOf(name)).get(`/final-backups/${backup}/archive`)).expect(404);
   });
 
   test('a deletion that was due before the upgrade gets a notice and another week', async () => {

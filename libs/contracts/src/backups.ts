@@ -227,6 +227,10 @@ export const FinalBackupView = z.object({
   keptUntil: z.iso.datetime(),
   files: Count,
   bytes: Count.meta({ description: 'Before compression' }),
+  isWhole: z.boolean().meta({
+    description:
+      "False: the caller's archive has only their home and what they could read in `/home/shared`, so less than `files` and `bytes`",
+  }),
 });
 export type FinalBackupView = z.infer<typeof FinalBackupView>;
 

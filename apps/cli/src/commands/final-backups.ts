@@ -15,8 +15,8 @@ export function registerFinalBackups(backup: Command, shell: Shell): void {
         {
           ID: ({ id }) => id,
           DRVM: ({ tenant, drvm }) => `${tenant}~${drvm}`,
-          FILES: ({ files }) => String(files),
-          SIZE: ({ bytes }) => formatBytes(bytes),
+          FILES: ({ files, isWhole }) => (isWhole ? String(files) : 'yours'),
+          SIZE: ({ bytes, isWhole }) => (isWhole ? formatBytes(bytes) : '-'),
           'KEPT UNTIL': ({ keptUntil }) => formatInstant(keptUntil),
         },
         'no deleted DRVM has files for you',
@@ -40,6 +40,7 @@ export function registerFinalBackups(backup: Command, shell: Shell): void {
       await download(shell, file, () =>
         shell.api.open('get', '/final-backups/{id}/archive', { id: found.id }),
       );
-      shell.result({ file, ...found }, () => `${file} has the files of ${found.drvm}\n`);
+      shell.result({ file, ...found }, () =>
+ found.isWhole ? `${file} has the files of ${found.drvm}\n` : `${file} has your home in ${found.drvm}, and what you could read in /home/shared\n`);
     });
 }

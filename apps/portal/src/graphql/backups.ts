@@ -47,6 +47,7 @@ export const FinalBackupsQuery = graphql(`
       deletedAt
       keptUntil
       bytes
+      isWhole
     }
   }
 `);

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { dirname, isAbsolute } from 'node:path';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg, type StoredAccount } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { holdingOf, WITH_OWNERS } from '../../drvms/leases/lease-audience.js';
 import { LeaseLoop, type LeaseRow } from '../../drvms/leases/lease-loop.js';
@@ -12,13 +12,16 @@ import { actorLabel, SYSTEM } from '../../platform/access/actor.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { isId } from '../../platform/http/reference.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { BACKUPS_AT_ONCE } from '../api/backup-scheduler.js';
 import { BackupsService } from '../api/backups.service.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
+import { readerOf } from '../repository/incremental/read-files.js';
 import { Manifest } from '../repository/stored-backup.js';
 import { type DeletionFacts, nextDeletionStep } from './deletion-step.js';
 import { finalBackupRepository } from './final-backup.repository.js';
+import { accountsIn, hasAccounts } from './personal-files.js';
 
 const DAY_MS = 86_400_000;
 const MIB = 2 ** 20;
@@ -50,11 +53,11 @@ export class ExpiredDrvms {
     for (const lease of due.toSorted((a, b) => Number(!!a.keptBecause) - Number(!!b.keptBecause))) {
       held.throwIfAborted();
       try {
-        const step = nextDeletionStep(await factsOf(unrestricted, lease), Date.now());
+        const facts = await factsOf(unrestricted, lease);
+        const step = nextDeletionStep(facts, Date.now());
         if (step.fault !== undefined) await this.#keep(lease, step.fault);
         if (step.do === 'stop') await this.commands.stop(SYSTEM, lease.drvmId, null);
-        if (step.do === 'delete')
-          await this.commands.removeIf(SYSTEM, lease.drvmId, (tx) => confirm(tx, lease));
+        if (step.do === 'delete') await this.#delete(lease, facts.latest!.id, held);
         if (step.do === 'back-up' && running < BACKUPS_AT_ONCE) {
           await this.#backUp(lease, nowMs, held);
           running++;
@@ -64,6 +67,15 @@ export class ExpiredDrvms {
         if (!OVERTAKEN.includes(code)) await this.#keep(lease, message);
       }
     }
+  }
+
+  async #delete(lease: LeaseRow, backupId: string, signal: AbortSignal): Promise<void> {
+    const backup = await this.database.unrestricted.backup.findUniqueOrThrow({ where: { id: backupId } });
+    const manifest = Manifest.parse(backup.manifest);
+    const accounts = hasAccounts(manifest)
+      ? await accountsIn(readerOf(await this.catalog.repository(signal), manifest))
+      : null;
+    await this.commands.removeIf(SYSTEM, lease.drvmId, (tx) => confirm(tx, lease, backupId, accounts));
   }
 
   async #backUp({ drvmId, generation }: LeaseRow, nowMs: number, signal: AbortSignal): Promise<void> {
@@ -117,17 +129,24 @@ async function factsOf(tx: Transaction, lease: LeaseRow): Promise<DeletionFacts>
 }
 
 /** Decides again with the DRVM and its lease locked, and records who may download the backup. */
-async function confirm(tx: Transaction, lease: LeaseRow): Promise<void> {
+async function confirm(
+  tx: Transaction,
+  lease: LeaseRow,
+  id: string,
+  accounts: StoredAccount[] | null,
+): Promise<void> {
   const { drvmId, generation } = lease;
   const unchanged = await tx.$queryRaw<unknown[]>`SELECT 1 FROM lease
     WHERE drvm_id = ${drvmId}::uuid AND generation = ${generation} AND state = 'ended' AND NOT is_held FOR UPDATE`;
   const facts = await factsOf(tx, lease);
-  if (unchanged.length === 0 || nextDeletionStep(facts, Date.now()).do !== 'delete')
+  if (unchanged.length === 0 || facts.latest?.id !== id || nextDeletionStep(facts, Date.now()).do !== 'delete')
     throw new DrvsError('StateConflict', msg`${lease.drvm.name} has changed since its backup`);
-  const { id, manifest } = await tx.backup.findUniqueOrThrow({ where: { id: facts.latest!.id } });
+  const { manifest } = await tx.backup.findUniqueOrThrow({ where: { id } });
   const keptUntil = Manifest.parse(manifest).keptUntil!;
+  const holding = holdingOf(await tx.drvm.findUniqueOrThrow({ where: { id: drvmId }, include: WITH_OWNERS }));
   await finalBackupRepository.add(tx, {
-    ...holdingOf(await tx.drvm.findUniqueOrThrow({ where: { id: drvmId }, include: WITH_OWNERS })),
+    ...holding,
+    memberIds: await withAccess(tx, drvmId, accounts ?? holding.memberIds.map((personId) => ({ personId }))),
     id,
     drvmId,
     location: (await tx.backupState.findFirstOrThrow()).location!,
@@ -139,6 +158,24 @@ async function confirm(tx: Transaction, lease: LeaseRow): Promise<void> {
     kind: 'lease.files-deleted',
     text: `${lease.drvm.name} is being deleted, as its keep period is over; the backup ${id} has its files until ${keptUntil}`,
   });
+}
+
+/** The users who may still use the DRVM. One of the site's accounts, which has a gid, must still be theirs. */
+async function withAccess(
+  tx: Transaction,
+  drvmId: string,
+  accounts: Partial<StoredAccount>[],
+): Promise<string[]> {
+  const ids = accounts.map(({ personId }) => personId ?? '').filter(isId);
+  const users = await tx.$queryRaw<{ id: string; siteAccount: string | null }[]>`
+    SELECT u.id::text, u.site_account AS "siteAccount" FROM app_user u, usable_drvm(u.id, ${drvmId}::uuid)
+    WHERE u.id = ANY (${ids}::uuid[])`;
+  return users
+    .filter(({ id, siteAccount }) => {
+      const { gid, name } = accounts.findLast(({ personId }) => personId === id)!;
+      return gid === undefined || name === siteAccount;
+    })
+    .map(({ id }) => id);
 }
 
 /** The first backup creates the folder. */

@@ -25,7 +25,7 @@ export class FinalBackupsController {
   @Get('final-backups')
   @Endpoint({
     summary: 'List the backups of DRVMs that were deleted after their leases',
-    description: "Only a DRVM's owner, its team and the administrators see one.",
+    description: "Only a DRVM's owner, its team, those who had files in it and the administrators see one.",
     response: listResponse(FinalBackupView),
   })
   async list(@CurrentActor() actor: Actor): Promise<{ items: FinalBackupView[] }> {

@@ -18,17 +18,29 @@ import { Database } from '../../platform/database/database.js';
 import { administersDrvms, personOf } from '../../platform/grants/drvm-access.js';
 import { isId } from '../../platform/http/reference.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
-import { readFiles } from '../repository/incremental/read-files.js';
+import { readerOf, readFiles } from '../repository/incremental/read-files.js';
 import type { Restic } from '../repository/restic.js';
 import { Manifest } from '../repository/stored-backup.js';
-import { toTar } from '../repository/tar.js';
+import { batchesOf, toTar } from '../repository/tar.js';
 import { deletionNoticeOf } from './deletion-mailer.js';
 import { finalBackupRepository } from './final-backup.repository.js';
+import { accountsIn, filesOf, hasAccounts } from './personal-files.js';
 
 /** Each download runs restic on the API host. */
 const DOWNLOADS_AT_ONCE = 8;
 
-/** The backups of DRVMs that were deleted after their leases. They are for the former owners, and for the administrators. */
+/** A backup as one actor may have it. */
+interface Offer extends FinalBackup {
+  /** The user to whose files it is limited. */
+  onlyOf: string | null;
+}
+
+const heldBy = (userId: string): Prisma.FinalBackupWhereInput[] => [
+  { ownerIds: { has: userId } },
+  { memberIds: { has: userId } },
+];
+
+/** The backups of DRVMs that were deleted after their leases. They are for those who had files there, and for the administrators. */
 @Injectable()
 export class FinalBackupsService {
   #downloads = 0;
@@ -44,11 +56,11 @@ export class FinalBackupsService {
     const tenants = await this.database.unrestricted.tenant.findMany({
       where: { id: { in: rows.map(({ tenantId }) => tenantId) } },
     });
-    return rows.map(({ id, drvm, tenantId, course, deletedAt, keptUntil, manifest }) => {
+    return rows.map(({ id, drvm, tenantId, course, deletedAt, keptUntil, manifest, onlyOf }) => {
       const { files, bytes } = Manifest.parse(manifest);
       const tenant = tenants.find((each) => each.id === tenantId)?.name ?? '';
       const times = { deletedAt: deletedAt.toISOString(), keptUntil: keptUntil.toISOString() };
-      return { id, drvm, tenant, course, ...times, files, bytes };
+      return { id, drvm, tenant, course, ...times, files, bytes, isWhole: onlyOf === null };
     });
   }
 
@@ -62,8 +74,8 @@ export class FinalBackupsService {
     const tenantId = actor.tenantId ?? undefined;
     const posts = await tx.courseStaff.findMany({ where: { userId, role: 'teacher' } });
     const taught = { courseId: { in: posts.map(({ courseId }) => courseId) } };
-    const drvm = { OR: [{ ownerId: userId }, { seat: { members: { some: { userId } } } }, { seat: taught }] };
-    const owned = { OR: [{ ownerIds: { has: userId } }, taught] };
+    const drvm = { OR: [{ ownerId: userId }, { users: { some: { userId } } }, { seat: { members: { some: { userId } } } }, { seat: taught }] };
+    const owned = { OR: [...heldBy(userId), taught] };
     const told = await byRecipient(tx, [
       ...(await leaseNotices(tx, Date.now(), { tenantId, ...(!isAdministrator && { drvm }) })),
       ...(await this.#available({ tenantId, ...(!isAdministrator && owned) })).map(deletionNoticeOf),
@@ -71,7 +83,7 @@ export class FinalBackupsService {
     return [...told].find(([{ id }]) => id === userId)?.[1] ?? [];
   }
 
-  /** @returns a tar.gz archive of all files. The stream fails if the backup is not intact. */
+  /** @returns a tar.gz archive of the files that the actor may have. The stream fails if the backup is not intact. */
   async download(actor: Actor, id: string): Promise<{ name: string; stream: Readable }> {
     const [backup] = isId(id) ? await this.#within(actor, { id }) : [];
     if (!backup)
@@ -95,7 +107,7 @@ export class FinalBackupsService {
       stop.abort();
       batches.destroy();
     });
-    readFiles(restic, Manifest.parse(backup.manifest), take, async () => {}).then(
+    readOffer(restic, backup, take).then(
       () => batches.end(),
       (error: Error) => stream.destroy(error),
     );
@@ -113,12 +125,17 @@ export class FinalBackupsService {
     });
   }
 
-  async #within(actor: Actor, where: Prisma.FinalBackupWhereInput): Promise<FinalBackup[]> {
+  async #within(actor: Actor, where: Prisma.FinalBackupWhereInput): Promise<Offer[]> {
     requirePermission(actor, 'drvm:read');
     const tenantId = actor.tenantId ?? undefined;
-    if (administersDrvms(actor)) return this.#available({ ...where, tenantId });
+    if (administersDrvms(actor))
+      return (await this.#available({ ...where, tenantId })).map((row) => ({ ...row, onlyOf: null }));
     const userId = await this.database.as(actor, personOf);
-    return userId === null ? [] : this.#available({ ...where, tenantId, ownerIds: { has: userId } });
+    if (userId === null) return [];
+    return (await this.#available({ ...where, tenantId, OR: heldBy(userId) })).map((row) => ({
+      ...row,
+      onlyOf: hasAccounts(Manifest.parse(row.manifest)) && !row.ownerIds.includes(userId) ? userId : null,
+    }));
   }
 
   /** Without those that an administrator has deleted. */
@@ -133,4 +150,12 @@ export class FinalBackupsService {
     });
     return rows.filter((row) => row.location !== location || listed.some(({ id }) => id === row.id));
   }
+}
+
+async function readOffer(restic: Restic, offer: Offer, take: (batch: ArchiveBatch) => unknown): Promise<void> {
+  const manifest = Manifest.parse(offer.manifest);
+  if (offer.onlyOf === null) return readFiles(restic, manifest, take, async () => {});
+  const read = readerOf(restic, manifest);
+  const account = (await accountsIn(read)).findLast(({ personId }) => personId === offer.onlyOf)!;
+  for await (const batch of batchesOf(filesOf(read, account))) await take(batch);
 }

@@ -11,6 +11,8 @@ export interface Holding {
   course: string | null;
   /** Its owner and the members of its team. */
   ownerIds: string[];
+  /** Those who have worked in it, and still may. None in a course, whose staff visit every DRVM. */
+  memberIds: string[];
 }
 
 export const WITH_OWNERS = {
@@ -18,10 +20,11 @@ export const WITH_OWNERS = {
     select: { courseId: true, course: { select: { name: true } }, members: { select: { userId: true } } },
   },
   shares: { select: { id: true }, take: 1 },
+  users: { where: { leftAt: null }, select: { userId: true } },
 } satisfies Prisma.DrvmInclude;
 
 export function holdingOf(drvm: Prisma.DrvmGetPayload<{ include: typeof WITH_OWNERS }>): Holding {
-  const { tenantId, name, ownerId, seat, shares, request } = drvm;
+  const { tenantId, name, ownerId, seat, shares, users, request } = drvm;
   // With the site's accounts, an owner may not read the files of those with whom the DRVM is shared.
   const hasOthersFiles = peopleSettingsOf(request).accounts === 'site' && shares.length > 0;
   const owners = hasOthersFiles ? [] : [ownerId ?? [], ...(seat?.members ?? []).map(({ userId }) => userId)];
@@ -31,13 +34,14 @@ export function holdingOf(drvm: Prisma.DrvmGetPayload<{ include: typeof WITH_OWN
     courseId: seat?.courseId ?? null,
     course: seat?.course.name ?? null,
     ownerIds: [...new Set(owners.flat())],
+    memberIds: seat ? [] : users.map(({ userId }) => userId),
   };
 }
 
 export type Recipient = Pick<User, 'id' | 'name' | 'displayName' | 'email'>;
 
 export interface Audience {
-  /** Those who are told of this DRVM: its owners, or else the administrators. */
+  /** Those who are told of this DRVM: its members, and its owners or else the administrators. */
   ofDrvm: Recipient[];
   /** Those who are told of its course as a whole: the teachers, or else the administrators. */
   ofCourse: Recipient[];
@@ -57,7 +61,7 @@ export async function audiencesOf(
       disabled: false,
       AND: { OR: [{ expiresAt: null }, { expiresAt: { gt: new Date() } }] },
       OR: [
-        { id: { in: distinct(({ ownerIds }) => ownerIds) } },
+        { id: { in: distinct(({ ownerIds, memberIds }) => [...ownerIds, ...memberIds]) } },
         { staffOf: { some: teaching } },
         { role: 'tenant-admin', tenantId: { in: distinct(({ tenantId }) => tenantId) } },
         { role: 'supra-admin' },
@@ -76,15 +80,19 @@ export async function audiencesOf(
   const byId = new Map(people.map((person) => [person.id, person]));
   const staff = people.filter(({ role, staffOf }) => role !== 'member' || staffOf.length > 0);
   const firstOf = (...groups: Recipient[][]): Recipient[] => groups.find(({ length }) => length > 0) ?? [];
-  return ({ tenantId, courseId, ownerIds }) => {
+  return ({ tenantId, courseId, ownerIds, memberIds }) => {
     const administrators = firstOf(
       staff.filter((person) => person.role === 'tenant-admin' && person.tenantId === tenantId),
       staff.filter(({ role }) => role === 'supra-admin'),
     );
     const owners = ownerIds.flatMap((id) => byId.get(id) ?? []).filter((each) => each.tenantId === tenantId);
+    // Administrators enter the DRVMs of others to help.
+    const members = memberIds
+      .flatMap((id) => byId.get(id) ?? [])
+      .filter(({ role }) => role === 'member' || owners.length === 0);
     const teachers = staff.filter(({ staffOf }) => staffOf.some((post) => post.courseId === courseId));
     return {
-      ofDrvm: firstOf(owners, administrators),
+      ofDrvm: [...new Set([...firstOf(owners, administrators), ...members])],
       ofCourse: courseId === null ? [] : firstOf(teachers, administrators),
     };
   };

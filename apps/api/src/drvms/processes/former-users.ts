@@ -41,11 +41,11 @@ export class FormerUsers extends RecurringService {
   }
 
   /** Call it before the actor starts any work in the DRVM. */
-  async recordUse(actor: Actor, { id, linuxNumber }: DrvmRow, siteAccount?: string): Promise<void> {
+  async recordUse(actor: Actor, { id }: DrvmRow, siteAccount?: string): Promise<void> {
     const userId = ownerIdOf(actor);
     const name = siteAccount ?? personOf(actor);
     const key = `${id} ${userId} ${name}`;
-    if (userId === null || linuxNumber === null || this.#recorded.has(key)) return;
+    if (userId === null || this.#recorded.has(key)) return;
     await drvmUserRepository.add(this.database.unrestricted, id, userId, name);
     if (this.#recorded.size >= MAX_REMEMBERED_USES) this.#recorded.clear();
     this.#recorded.add(key);

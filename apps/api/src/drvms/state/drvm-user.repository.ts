@@ -9,12 +9,12 @@ export const drvmUserRepository = {
 
   /**
    * Compares every row with the present access. It skips the DRVMs whose owner and shares may be outdated after a restore.
-   * @returns the ids of the DRVMs with a changed row
+   * @returns the ids of the DRVMs with a changed row whose specs list their former users
    */
   async reconcile(tx: Transaction): Promise<string[]> {
     // Otherwise a process with an earlier snapshot could write last.
     await tx.$executeRaw`SELECT pg_advisory_xact_lock(hashtext('drvm_user'))`;
-    const rows = await tx.$queryRaw<{ id: string }[]>`
+    const rows = await tx.$queryRaw<{ id: string; isListed: boolean }[]>`
       WITH standing AS MATERIALIZED (
         SELECT p.drvm_id, p.user_id, p.name, d.request ->> 'accounts' = 'site' AS is_site,
           NOT EXISTS (SELECT FROM usable_drvm(p.user_id, p.drvm_id)) AS has_left
@@ -28,7 +28,7 @@ export const drvmUserRepository = {
       UPDATE drvm_user p SET left_at = CASE WHEN w.has_left THEN coalesce(p.left_at, now()) END, has_namesake = w.has_namesake
       FROM wanted w WHERE (p.drvm_id, p.user_id) = (w.drvm_id, w.user_id)
         AND (p.left_at IS NOT NULL, p.has_namesake) <> (w.has_left, w.has_namesake)
-      RETURNING p.drvm_id::text AS id`;
-    return [...new Set(rows.map(({ id }) => id))];
+      RETURNING p.drvm_id::text AS id, (SELECT linux_number IS NOT NULL FROM drvm WHERE id = p.drvm_id) AS "isListed"`;
+    return [...new Set(rows.filter(({ isListed }) => isListed).map(({ id }) => id))];
   },
 };

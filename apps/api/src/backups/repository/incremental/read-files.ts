@@ -1,6 +1,8 @@
 import type { ArchiveBatch } from '@drvs/contracts';
 import type { Restic } from '../restic.js';
+import { readSnapshot } from '../snapshot-streams.js';
 import {
+  ARCHIVE,
   counted,
   type Manifest,
   type OnProgress,
@@ -8,7 +10,7 @@ import {
   type Volume,
   volumesOf,
 } from '../stored-backup.js';
-import { batchesOf, type Piece } from '../tar.js';
+import { batchesOf, type Piece, piecesOfTar } from '../tar.js';
 import { readIndex } from './backup-index.js';
 import { readVolume, VolumeReader } from './volumes.js';
 
@@ -38,7 +40,21 @@ export async function readPart(
   }
 }
 
-async function* piecesOf(restic: Restic, manifest: Manifest): AsyncGenerator<Piece> {
+/** Reads the entries of a backup that have the wanted paths, each folder before its contents. */
+export type PieceReader = (isWanted: (path: string) => boolean) => AsyncIterable<Piece>;
+
+export const readerOf = (restic: Restic, manifest: Manifest): PieceReader =>
+  async function* (isWanted) {
+    if (manifest.incremental !== undefined) return yield* piecesOf(restic, manifest, isWanted);
+    for await (const piece of readSnapshot(restic, manifest.snapshot, ARCHIVE, piecesOfTar))
+      if (isWanted(piece.entry.path)) yield piece;
+  };
+
+async function* piecesOf(
+  restic: Restic,
+  manifest: Manifest,
+  isWanted: (path: string) => boolean = () => true,
+): AsyncGenerator<Piece> {
   await using volumes = new VolumeReader(restic, volumesOf(manifest));
-  for await (const entry of readIndex(restic, manifest)) yield* volumes.read(entry);
+  for await (const entry of readIndex(restic, manifest)) if (isWanted(entry.path)) yield* volumes.read(entry);
 }

@@ -35,7 +35,7 @@ export function FinalBackupsPanel(): ReactNode {
             </th>
             <td>{moment(backup.deletedAt)}</td>
             <td>{moment(backup.keptUntil)}</td>
-            <td className="numeric">{bytes(backup.bytes)}</td>
+            <td className="numeric">{backup.isWhole ? bytes(backup.bytes) : t('final.own')}</td>
             <td>
               <FinalBackupDownload id={backup.id} drvm={backup.drvm} />
             </td>
