@@ -2,13 +2,18 @@ import '../../apps/portal/src/instrumentation-client.js';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Textarea } from '@mantine/core';
 import { act } from '@testing-library/react/pure.js';
+import { RouterContext } from 'next/dist/shared/lib/router-context.shared-runtime.js';
+import { NewCourseScreen } from '../../apps/portal/src/app/(portal)/courses/new/new-course-screen.js';
 import { DepartmentDialog } from '../../apps/portal/src/app/(portal)/departments/department-dialog.js';
 import { RoleDialog } from '../../apps/portal/src/app/(portal)/departments/role-dialog.js';
 import { DrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/[name]/drvm-screen.js';
 import { NameDialog } from '../../apps/portal/src/app/(portal)/drvms/[name]/files/name-dialog.js';
 import { GuestsPanel } from '../../apps/portal/src/app/(portal)/drvms/[name]/guests-panel.js';
+import { NewDrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/new/new-drvm-screen.js';
 import { FormDialog } from '../../apps/portal/src/parts/form-dialog.js';
+import Link from '../../apps/portal/src/parts/link.js';
 import { OperationActions } from '../../apps/portal/src/parts/operation-actions.js';
+import { Shortcuts } from '../../apps/portal/src/shell/shortcuts.js';
 import { PENDING } from './support/fixture-api.js';
 import { aDepartment, aDrvm, aProcess, ofDrvmScreen } from './support/fixtures.js';
 import { fill, screen, show, user, waitFor, within } from './support/show.js';
@@ -75,6 +80,49 @@ describe('a dialog', () => {
     await fill(field, 'Good');
     await user.keyboard('{Escape}');
     expect(onClose).toHaveBeenCalledTimes(1);
+  });
+});
+
+describe.each([
+  ['the page of a new course', NewCourseScreen],
+  ['the page of a new DRVM', NewDrvmScreen],
+  [
+    'a dialog',
+    () => (
+      <FormDialog title="Rename" does="Send" act={async () => ({})} onClose={() => {}}>
+        <Textarea label="Name" />
+      </FormDialog>
+    ),
+  ],
+])('%s with typed text', (_, Screen) => {
+  const ways = {
+    'a link': () => user.click(screen.getByText('Elsewhere')),
+    'a shortcut': () => user.type(document.body, 'gb', { skipClick: true }),
+    async 'the palette'() {
+      await user.keyboard('{Control>}k{/Control}');
+      await user.click(await screen.findByText('Backups'));
+    },
+  };
+
+  it.each(Object.keys(ways))('asks before %s leaves it', async (way) => {
+    // Under Jest, next/link is that of the pages router.
+    const router = { push: (href) => history.replaceState(null, '', href), pathname: '/', asPath: '/' };
+    await show(
+      <RouterContext value={{ ...router, prefetch: async () => {} }}>
+        <Shortcuts />
+        <Link href="/backups">Elsewhere</Link>
+        <Screen />
+      </RouterContext>,
+      { api: { tenants: PENDING, templates: PENDING, drvms: PENDING, nodes: PENDING, dvosKinds: PENDING } },
+    );
+    const field = await screen.findByLabelText<HTMLInputElement>(/^Name/);
+    await fill(field, 'thesis');
+    await act(() => field.blur());
+    await ways[way]();
+    await screen.findByRole('button', { name: 'Keep editing' });
+    expect([field.value, location.pathname]).toEqual(['thesis', '/']);
+    await press('Discard');
+    await waitFor(() => expect(location.pathname).toBe('/backups'));
   });
 });
 

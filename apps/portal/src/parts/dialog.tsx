@@ -2,13 +2,13 @@
 import { Button, Group, Modal, type ModalProps, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
-import { ConfirmDialog } from './confirm-dialog';
+import { DiscardDialog } from './discard-dialog';
 import { OperationProgress } from './operation-progress';
 import { useUnsavedText } from './use-unsaved-text';
 
 /**
  * Asks about something that is to be done; once it is being done, `operation` shows how it goes in its place.
- * With unsaved text in it, Escape, a click outside, the cross and Back ask before they close it.
+ * With unsaved text in it, Escape, a click outside, the cross and any navigation ask before they close it.
  */
 export function Dialog({
   operation = null,
@@ -27,17 +27,16 @@ export function Dialog({
 }) {
   const t = useTranslations('operation');
   const operations = operation === null ? [] : [operation].flat();
-  const tUnsaved = useTranslations('confirm.unsaved');
-  const [isLeaving, setLeaving] = useState(false);
-  const { hasUnsaved, fieldEvents } = useUnsavedText(() => setLeaving(true), isUnsaved);
+  const [leaving, setLeaving] = useState<{ go?: () => void }>();
+  const { hasUnsaved, fieldEvents } = useUnsavedText((go) => setLeaving({ go }), isUnsaved);
   return (
     <>
       <Modal
         opened
         closeButtonProps={{ 'aria-label': t('close') }}
         {...rest}
-        onClose={() => (hasUnsaved() ? setLeaving(true) : onClose())}
-        {...(isLeaving && { closeOnEscape: false, trapFocus: false })}
+        onClose={() => (hasUnsaved() ? setLeaving({}) : onClose())}
+        {...(leaving && { closeOnEscape: false, trapFocus: false })}
       >
         {operations.length === 0 ? (
           <div {...fieldEvents}>{children}</div>
@@ -53,14 +52,13 @@ export function Dialog({
           </Stack>
         )}
       </Modal>
-      {isLeaving && (
-        <ConfirmDialog
-          title={tUnsaved('title')}
-          what={tUnsaved('what')}
-          does={tUnsaved('discard')}
-          declines={tUnsaved('keep')}
-          onClose={() => setLeaving(false)}
-          onDone={onClose}
+      {leaving && (
+        <DiscardDialog
+          onClose={() => setLeaving(undefined)}
+          onDone={() => {
+            onClose();
+            leaving.go?.();
+          }}
         />
       )}
     </>

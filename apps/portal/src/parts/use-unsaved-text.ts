@@ -1,5 +1,6 @@
 import { type DOMAttributes, type SyntheticEvent, useEffect, useEffectEvent, useState } from 'react';
 import { HISTORY_MOVE } from './history-move';
+import { LEAVE } from './leave';
 import { useLeaveWarning } from './use-leave-warning';
 
 type Field = HTMLInputElement | HTMLTextAreaElement;
@@ -8,13 +9,14 @@ const TEXT_FIELD = 'textarea, input:not([type=checkbox], [type=radio], [type=sea
 
 /**
  * Tracks the text fields inside the element that gets `fieldEvents`. A field is unsaved from an edit until it has its
- * first value again, its form is reset, or it leaves the page. Meanwhile Back calls `onBack` in place of navigating.
+ * first value again, its form is reset, or it leaves the page. Meanwhile `onLeave` is called in place of a navigation.
+ * @param onLeave gets the navigation, except for Back
  * @param isUnsaved replaces the tracking, for an editor that is not a field
  */
 export function useUnsavedText(
-  onBack: () => void,
+  onLeave: (go?: () => void) => void,
   isUnsaved?: boolean,
-): { hasUnsaved: () => boolean; fieldEvents: DOMAttributes<HTMLElement> } {
+): { hasUnsaved: () => boolean; discard: () => void; fieldEvents: DOMAttributes<HTMLElement> } {
   const [fields] = useState(() => new Map<Field, { first: string; isEdited: boolean }>());
   const hasUnsaved = (): boolean =>
     isUnsaved ??
@@ -34,23 +36,25 @@ export function useUnsavedText(
       if (field.form === target) fields.set(field, { first: field.value, isEdited: false });
   };
   useLeaveWarning(hasUnsaved);
-  useBackGuard(hasUnsaved, onBack);
-  return { hasUnsaved, fieldEvents: { onFocus: track, onInput: track, onReset: forget } };
+  useNavigationGuard(hasUnsaved, onLeave);
+  return { hasUnsaved, discard: () => fields.clear(), fieldEvents: { onFocus: track, onInput: track, onReset: forget } };
 }
 
 /** A move in the history cannot be cancelled, so it is hidden from the router, and this page's entry is pushed again. */
-function useBackGuard(isGuarded: () => boolean, onBack: () => void): void {
+function useNavigationGuard(isGuarded: () => boolean, onLeave: (go?: () => void) => void): void {
   const intercept = useEffectEvent((event: Event, state: unknown, address: string) => {
-    if (!isGuarded()) return;
+    if (event.defaultPrevented || !isGuarded()) return;
     event.preventDefault();
-    history.pushState(state, '', address);
-    onBack();
+    if (event.type === HISTORY_MOVE) history.pushState(state, '', address);
+    onLeave((event as CustomEvent<(() => void) | undefined>).detail);
   });
   // After every render, since the address may change while the dialog is open.
   useEffect(() => {
     const [state, address] = [history.state, location.href];
     const listener = (event: Event) => intercept(event, state, address);
-    addEventListener(HISTORY_MOVE, listener);
-    return () => removeEventListener(HISTORY_MOVE, listener);
+    for (const type of [HISTORY_MOVE, LEAVE]) addEventListener(type, listener);
+    return () => {
+      for (const type of [HISTORY_MOVE, LEAVE]) removeEventListener(type, listener);
+    };
   });
 }

@@ -6,6 +6,7 @@ import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
 import { useQuery } from 'urql';
 import { PaletteQuery } from '@/graphql/palette';
+import { leave } from '@/parts/leave';
 import { drvmHref, nodeHref } from '@/parts/links';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { usePlaces } from './places';
@@ -16,6 +17,7 @@ export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['sto
   const tShell = useTranslations('shell');
   const tStates = useTranslations('states');
   const router = useRouter();
+  const go = (href: string): void => leave(() => router.push(href));
   const viewer = useViewer();
   const [{ data }] = useQuery({ query: PaletteQuery, requestPolicy: 'cache-and-network' });
   const state = (word: string) => (tStates.has(word) ? tStates(word) : word);
@@ -24,14 +26,14 @@ export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['sto
     id: `place-${key}`,
     label: tShell(key),
     leftSection: <Icon size={18} aria-hidden />,
-    onClick: () => router.push(href),
+    onClick: () => go(href),
   }));
   if (mayManageDrvms(viewer.role)) {
     places.push({
       id: 'create-drvm',
       label: t('createDrvm'),
       leftSection: <IconPlus size={18} aria-hidden />,
-      onClick: () => router.push('/drvms/new'),
+      onClick: () => go('/drvms/new'),
     });
   }
   const drvms = (data?.drvms.nodes ?? []).map(
@@ -40,7 +42,7 @@ export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['sto
       label: drvm.name,
       description: `${drvm.tenant} · ${state(drvm.state)}`,
       leftSection: <IconBox size={18} aria-hidden />,
-      onClick: () => router.push(drvmHref(drvm.name, drvm.id)),
+      onClick: () => go(drvmHref(drvm.name, drvm.id)),
     }),
   );
   const nodes = (data?.nodes.nodes ?? []).map(
@@ -49,7 +51,7 @@ export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['sto
       label: node.name,
       description: state(node.state),
       leftSection: <IconServer size={18} aria-hidden />,
-      onClick: () => router.push(nodeHref(node.name)),
+      onClick: () => go(nodeHref(node.name)),
     }),
   );
   const groups: SpotlightActionGroupData[] = [

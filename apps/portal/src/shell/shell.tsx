@@ -9,6 +9,7 @@ import { Fragment, type ReactNode } from 'react';
 import { useMutation } from 'urql';
 import { leaveFor } from '@/graphql/addresses';
 import { LogoutMutation } from '@/graphql/session';
+import { leave } from '@/parts/leave';
 import Link from '@/parts/link';
 import { Menu, MenuItem, MenuLabel } from '@/parts/menu';
 import { useViewer } from '@/session/session';
@@ -107,10 +108,10 @@ export function Shell({ children }: { children: ReactNode }) {
                 {t(`roles.${viewer.role}`)}
                 {viewer.tenant && ` · ${viewer.tenant}`}
               </MenuLabel>
-              <MenuItem icon={IconKey} onClick={() => router.push('/account')}>
+              <MenuItem icon={IconKey} onClick={() => leave(() => router.push('/account'))}>
                 {t('account')}
               </MenuItem>
-              <MenuItem icon={IconLogout} onClick={signOut}>
+              <MenuItem icon={IconLogout} onClick={() => leave(signOut)}>
                 {t('signOut')}
               </MenuItem>
             </Menu>

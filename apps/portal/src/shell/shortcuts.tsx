@@ -6,6 +6,7 @@ import dynamic from 'next/dynamic';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
 import { useEffect, useRef, useState } from 'react';
+import { leave } from '@/parts/leave';
 import { usePlaces } from './places';
 
 const LazyPalette = dynamic(() => import('./lazy-palette').then((loaded) => loaded.LazyPalette), {
@@ -46,7 +47,7 @@ export function Shortcuts() {
         return;
       }
       const place = places.find(({ letter }) => letter === event.key);
-      if (place && event.timeStamp - goneSince.current < SEQUENCE_MS) router.push(place.href);
+      if (place && event.timeStamp - goneSince.current < SEQUENCE_MS) leave(() => router.push(place.href));
       goneSince.current = 0;
     };
     window.addEventListener('keydown', onKey);

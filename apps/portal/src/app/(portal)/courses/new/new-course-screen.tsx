@@ -22,10 +22,10 @@ import { QuotasQuery } from '@/graphql/departments';
 import { BuildCourseEnvironmentMutation } from '@/graphql/environments';
 import { TemplatesQuery } from '@/graphql/templates';
 import { dayOf, endOfDay } from '@/parts/days';
-import { Form } from '@/parts/form';
 import { valuesOf } from '@/parts/form-values';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import Link from '@/parts/link';
+import { PageForm } from '@/parts/page-form';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -196,7 +196,7 @@ export function NewCourseScreen() {
   );
   return (
     <>
-      <Form onSubmit={submit}>
+      <PageForm onSubmit={submit}>
         <ScreenHead title={t('create')} />
         <Flex gap="md" direction={{ base: 'column', md: 'row' }} align={{ md: 'flex-start' }}>
           <Paper className="card" p="md" radius="md" w={{ md: 310 }} flex="none">
@@ -249,7 +249,7 @@ export function NewCourseScreen() {
             )}
           </Stack>
         </Flex>
-      </Form>
+      </PageForm>
       {isAddingTemplate && (
         <TemplateDialog
           template={null}

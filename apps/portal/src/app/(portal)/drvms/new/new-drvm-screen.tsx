@@ -20,11 +20,11 @@ import { QuotasQuery } from '@/graphql/departments';
 import { CreateDrvmMutation, QueueDrvmMutation } from '@/graphql/drvm';
 import { ImagesQuery } from '@/graphql/images';
 import { errorCode } from '@/parts/errors';
-import { Form } from '@/parts/form';
 import { type GuestValues } from '@/parts/guest-fields';
 import { drvmHref } from '@/parts/links';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { PageForm } from '@/parts/page-form';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
@@ -152,7 +152,7 @@ export function NewDrvmScreen() {
   return (
     <Stack gap="lg" maw={920}>
       <ScreenHead title={t('title')} what={t('what')} />
-      <Form onSubmit={submit} gap="lg">
+      <PageForm onSubmit={submit} gap="lg">
         <Paper className="card" p="lg" radius="md">
           <PurposeField value={dvos === proposed.dvos ? purpose : null} onChange={choosePurpose} />
           {lacksLinux && (
@@ -353,7 +353,7 @@ export function NewDrvmScreen() {
             {t('back')}
           </Button>
         </Group>
-      </Form>
+      </PageForm>
     </Stack>
   );
 }
