@@ -37,7 +37,7 @@ export function courseTests() {
 
   test('starts its DRVMs in the order in which they asked for room', async () => {
     await run(
-      `ssh redes-ana@drvs 'cd tp1; echo solved >work.py; p=lib/python3.12/site-packages; mkdir -p $p bin a/conda-meta a/lib/R; touch pyvenv.cfg $p/{1..1500} lib/solver.py a/conda-meta/history a/lib/R/{1..600}; echo {\\"files\\":[\\"lib/R/1\\"]} >a/conda-meta/r.json; ln -s /usr/bin/python3 bin/python'`,
+      `ssh redes-ana@drvs 'cd tp1; echo solved >work.py; p=lib/python3.12/site-packages; mkdir -p $p bin a/conda-meta a/lib/R; touch pyvenv.cfg $p/{1..1500} lib/solver.py a/conda-meta/history a/lib/R/1; mkdir $p/x.dist-info; printf %s,,\\\\n {1..1500} x.dist-info/RECORD >$p/x.dist-info/RECORD; echo {\\"files\\":[\\"lib/R/1\\"]} >a/conda-meta/r.json; ln -s /usr/bin/python3 bin/python'`,
     );
     const waiting = begin('ssh redes-beto@drvs cat tp1/work.py 2>&1', 'beto');
     await waiting.shows('at place 1 in the line');
@@ -63,7 +63,7 @@ export function courseTests() {
         outcome: 'collected',
         files: 2,
         changed: 2,
-        leftOut: ['a/conda-meta', 'a/lib/R', 'lib/python3.12/site-packages', 'bin/python', 'pyvenv.cfg'],
+        leftOut: expect.arrayContaining(['a/lib/R/1', 'bin/python']),
       },
       { files: 1, changed: 0 },
       { files: 1, changed: 0 },

@@ -17,7 +17,7 @@ import { GeneratedFiles, type Has } from './generated-files.js';
 
 const MAX_DETAILS = 5;
 const MAX_DETAIL_LENGTH = 200;
-/** Generated entries that one reading lists and leaves out. A student must not be able to make it endless. */
+/** Entries that one reading lists and leaves out or postpones. A student must not be able to make it endless. */
 const MAX_LEFT_OUT = 200_000;
 
 export interface WorkEntry extends Pick<ZipEntry, 'name' | 'mode' | 'modifiedMs'> {
@@ -28,7 +28,11 @@ export interface WorkEntry extends Pick<ZipEntry, 'name' | 'mode' | 'modifiedMs'
   /** The content of a small file. */
   inline: Uint8Array | null;
   isLate: boolean;
+  /** It is in a tool's folder. Such files come last, so that they cannot push the work out of a limited copy. */
+  isDoubtful?: boolean;
 }
+
+type Listed = Pick<WorkEntry, 'path' | 'inline' | 'isLate' | 'isDoubtful'> & { entry: TreeEntry };
 
 /** What a course has handed out, as `SHA256 PATH`. */
 export async function handedOutVersions(tx: Transaction, courseId: string): Promise<Set<string>> {
@@ -117,9 +121,7 @@ export class WorkFolder {
   }
 
   /** What is below the folder, or a single file. */
-  async *#tree(
-    call: Call,
-  ): AsyncGenerator<Pick<WorkEntry, 'path' | 'inline' | 'isLate'> & { entry: TreeEntry }> {
+  async *#tree(call: Call): AsyncGenerator<Listed> {
     const { path, dueMs } = this;
     const isAfterDue = (ms: number): boolean => dueMs !== undefined && ms > dueMs;
     const stat = await statOf(call, path);
@@ -131,6 +133,7 @@ export class WorkFolder {
     if (stat === null || stat.kind === 'file') return;
     const root = posix.resolve('/', path).replace(/\/$/, '');
     const generated = new GeneratedFiles(call);
+    const doubtful: Listed[] = [];
     let skipped = '/';
     for (let after: string | null = null; ; ) {
       const { result, body }: Reply<ContainerResult<'file.readTree'>> = await call('file.readTree', {
@@ -151,13 +154,15 @@ export class WorkFolder {
       if (after === null) await generated.enter(root, hasIn(''));
       for (const [entry, inline] of page) {
         if (entry.path.startsWith(skipped)) continue;
-        const verdict = await generated.judge(`${root}/${entry.path}`, entry, hasIn(`${entry.path}/`));
+        const verdict = await generated.judge(`${root}/${entry.path}`, entry, inline, hasIn(`${entry.path}/`));
         if (verdict === 'tree') skipped = `${entry.path}/`;
-        if (verdict !== 'own' && this.#leaveOut(entry, verdict)) continue;
+        if ((verdict === 'tree' || verdict === 'entry') && this.#leaveOut(entry, verdict)) continue;
         const isLate = result.changed?.includes(entry.path) ?? isAfterDue(entry.modifiedMs);
-        yield { entry, path: posix.join(path, entry.path), inline, isLate };
+        const found = { entry, path: posix.join(path, entry.path), isLate };
+        if (verdict !== 'doubtful' || ++this.#leftOut.count > MAX_LEFT_OUT) yield { ...found, inline };
+        else if (doubtful.length <= this.maxEntries) doubtful.push({ ...found, inline: null, isDoubtful: true });
       }
-      if (result.next === null) return;
+      if (result.next === null) return yield* doubtful;
       // Behind all names in the skipped folder.
       const behind = `${skipped}\uffff`;
       after = `${result.next}/`.startsWith(skipped) && result.next < behind ? behind : result.next;
