@@ -22,7 +22,7 @@ services:
     # Containers listen on DRVS_HOST, an address of the machine, where other nodes connect to them.
     network_mode: host
     environment:
-      DRVS_API_URL: ${DRVS_API_URL:-http://127.0.0.1:${DRVS_PORT:-3000}}
+      DRVS_API_URL: ${DRVS_API_URL:-https://127.0.0.1:${DRVS_PORT:-3000}}
       DRVS_API_FINGERPRINT: ${DRVS_API_FINGERPRINT:-}
       DRVS_ENROL_TOKEN: ${DRVS_ENROL_TOKEN:-}
       DRVS_NODE_NAME: ${DRVS_NODE_NAME:-}
@@ -33,11 +33,12 @@ services:
       DRVS_OFFER_DISK_GIB: ${DRVS_OFFER_DISK_GIB:-}
       DRVS_OFFER_NETWORK_MBPS: ${DRVS_OFFER_NETWORK_MBPS:-}
       DRVS_DATA: /data
+      DRVS_SUSPEND_AT_STOP: "on"
     volumes:
       - node1:/data
-    # The containers of DRVMs end with this service, and start again with it.
+    # The containers of DRVMs end with this service, so the agent first saves their programs, within 130 s.
     stop_signal: SIGUSR2
-    stop_grace_period: 40s
+    stop_grace_period: 3m
 
 volumes:
   node1:

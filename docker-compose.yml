@@ -82,9 +82,8 @@ services:
       # Paths below /certificates.
       DRVS_TLS_CERT: ${DRVS_TLS_CERT:-}
       DRVS_TLS_KEY: ${DRVS_TLS_KEY:-}
-      # The portal reaches the API by plain HTTP.
-      DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
-    # IPv4 only: Docker relays IPv6 clients from an address of that subnet, so they could use plain HTTP.
+      # The services reach the API by plain HTTP. That excludes the subnet's router, from which Docker relays any client.
+      DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24},${DRVS_PLAIN_HTTP_FROM:-}
     ports:
       - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_PORT:-3000}:3000"
       - "${DRVS_LISTEN:-0.0.0.0}:${DRVS_LINK_PORT:-3004}:${DRVS_LINK_PORT:-3004}"

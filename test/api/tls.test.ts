@@ -19,6 +19,7 @@ import { readConfig } from '../../apps/api/src/platform/config/config.js';
 import { SecretBox } from '../../apps/api/src/platform/config/secret-box.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
 import { plainPolicy, sendToHttps } from '../../apps/api/src/platform/tls/accept-tls.js';
+import { defaultRouters } from '../../apps/api/src/platform/tls/default-routers.js';
 import { ApiAuthority } from '../../apps/api/src/platform/tls/api-authority.js';
 import { ServerCertificates } from '../../apps/api/src/platform/tls/server-certificates.js';
 import { readSiteCertificate } from '../../apps/api/src/platform/tls/site-certificate.js';
@@ -213,7 +214,7 @@ describe('the port', () => {
   });
 
   test('takes plain HTTP only from this machine and from the listed networks', () => {
-    const mayBePlain = plainPolicy(['192.0.2.0/28', '2001:db8:1::/48']);
+    const mayBePlain = plainPolicy(['192.0.2.0/28', '2001:db8:1::/48'], []);
     const allowed = ['127.0.0.1', '::1', '198.51.100.1', '192.0.2.15', '::ffff:192.0.2.1', '2001:db8:1::9'];
     const refused = ['192.0.2.16', '198.51.100.2', '2001:db8:2::9', undefined];
     expect(
@@ -221,6 +222,16 @@ describe('the port', () => {
         mayBePlain({ remoteAddress, localAddress: '198.51.100.1' }),
       ),
     ).toEqual(allowed);
+  });
+
+  test("takes no plain HTTP from a listed network's router, whose address the clients of rootless Docker have", () => {
+    const routers = defaultRouters('eth0\t00000000\t01391EAC\t0003\neth0\t00391EAC\t00000000\t0001\n');
+    const accepted = (...networks) =>
+      ['172.30.57.1', '::ffff:172.30.57.1', '172.30.57.3'].filter((remoteAddress) =>
+        plainPolicy(networks, routers)({ remoteAddress, localAddress: '172.30.57.2' }),
+      );
+    expect(accepted('172.30.57.0/24')).toEqual(['172.30.57.3']);
+    expect(accepted('172.30.57.0/24', '172.30.57.1/32')).toHaveLength(3);
   });
 
   test('redirects the other browsers, and gives the other programs an error', async () => {

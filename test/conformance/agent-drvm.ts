@@ -144,6 +144,14 @@ export class AgentDrvm {
     );
   }
 
+  /** Stops the node's agent and containers as its service in Compose does, and starts them again. */
+  async recreate(at: number): Promise<void> {
+    const variables = { DRVS_SUSPEND_AT_STOP: 'on' };
+    await this.restartAgent(at, variables);
+    await this.#nodes[at].kill('SIGUSR2');
+    await this.restartAgent(at, variables);
+  }
+
   shutDown(at: number) {
     return this.#nodes[at].shutDown();
   }

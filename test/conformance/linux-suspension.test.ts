@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, expect, jest, test } from '@jest/globals';
+import { afterAll, afterEach, expect, jest, test } from '@jest/globals';
 import { poolHangs } from '../../libs/dvos/src/host/pool/pool-command.js';
 import { CriuSupport } from '../../libs/dvos/src/linux/host/checkpoint/criu-support.js';
+import { labTest } from '../support/lab.js';
 import { describeAsRoot } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 
@@ -84,6 +85,31 @@ describeAsRoot('a suspended task whose programs and scripts in /home change', ()
     expect(String(await drvm.read('/home/rebuilt'))).toBe('new');
     expect((await readdir(home)).filter((name) => name.startsWith('.drvs'))).toEqual([]);
   });
+});
+
+describeAsRoot('a node in Compose that is recreated', () => {
+  let drvm: AgentDrvm;
+  afterEach(() => drvm?.stop());
+
+  async function keepsTasks(nodes: number) {
+    drvm = await AgentDrvm.linux(nodes);
+    const script = 'read id </proc/sys/kernel/random/uuid; echo $id; : >$0; until [ -e go ]; do sleep 0.2; done; echo $id';
+    const home = join(drvm.pool, 'drvms', drvm.id, 'home');
+    const pids = [];
+    for (const node of ['node1', 'node2'].slice(0, nodes)) {
+      pids.push((await drvm.call('process.start', { program: 'sh', args: ['-c', script, node], node })).pid);
+      await drvm.until(async () => existsSync(`${home}/${node}`));
+    }
+    await drvm.recreate(nodes - 1);
+    const runs = (tasks) => tasks.filter(({ state }) => state === 'running').length === nodes;
+    await drvm.until(() => drvm.call('process.list', {}).then(runs, () => false));
+    await writeFile(`${home}/go`, '');
+    for (const pid of pids)
+      expect(await drvm.outputOf(pid)).toMatchObject({ stdout: expect.stringMatching(/^(.+\n)\1$/), exit: { exitCode: 0 } });
+  }
+
+  test('keeps its tasks', () => keepsTasks(1));
+  labTest('keeps those of a DRVM whose primary is on another node', () => keepsTasks(2));
 });
 
 describeAsRoot('a node’s first trial of CRIU', () => {

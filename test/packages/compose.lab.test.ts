@@ -160,7 +160,13 @@ describeAsRoot('Docker Compose', () => {
       expect(await node.sh('ss -Hltn')).toMatch(/10\.99\.0\.2:310\d\d/);
     });
 
-    test('accounts, nodes and files outlast `down` and `up`', async () => {
+    test('plain HTTP is refused from the address with which Docker relays clients', async () => {
+      expect(await server.sh('curl --silent http://127.0.0.1:3000/readyz')).toContain('only over HTTPS');
+    });
+
+    test('accounts, nodes, files and programs outlast `down` and `up`', async () => {
+      const pids = async () => (await json('ps lab')).map(({ pid }) => pid);
+      const before = await pids();
       await node.sh(`${NODE_COMPOSE} down`);
       await server.sh('docker compose --profile node down');
       expect(await server.sh('docker ps --all --quiet')).toBe('');
@@ -169,6 +175,7 @@ describeAsRoot('Docker Compose', () => {
 
       await signIn();
       expect(await readNote()).toBe('kept\n');
+      expect(await pids()).toEqual(before);
     });
 
     test('a backup restores the control plane after its database and secret are lost', async () => {

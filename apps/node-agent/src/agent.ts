@@ -21,7 +21,7 @@ import type { Log } from './log.js';
 import { nodeInventory } from './node-inventory.js';
 import { type AgentParts, createParts } from './parts.js';
 import { serveRequests } from './requests.js';
-import { forgetSuspendRequest, suspendIfRequested } from './supervisor/shutdown-suspension.js';
+import { forgetSuspendRequest, suspendBeforeStop, suspendIfRequested } from './supervisor/shutdown-suspension.js';
 import { AGENT_VERSION } from './version.js';
 
 /** How often the host is checked for changes of its resources, and the disk's use measured. */
@@ -139,7 +139,12 @@ export class Agent {
   async #parkContainers(graceMs: number, options?: { isAlone: boolean }): Promise<boolean> {
     const all = this.parts.supervisor.all();
     const stoppable = await suspendIfRequested(this.parts.data.path, all);
-    await Promise.all(stoppable.map((container) => container.park(graceMs, options)));
+    await Promise.all(
+      stoppable.map(async (container) => {
+        if (this.parts.config.suspendsAtStop) await suspendBeforeStop(container, this.parts.log);
+        await container.park(graceMs, options);
+      }),
+    );
     return stoppable.length === all.length;
   }
 

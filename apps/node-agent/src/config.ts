@@ -90,6 +90,8 @@ const Settings = z.object({
   DRVS_POOL_QUOTA_COMMAND: z.string().startsWith('/', 'must be an absolute path').optional(),
   /** Lets native programs use Intel AMX, which pins them. */
   DRVS_AMX: z.enum(['on', 'off']).default('off'),
+  /** Saves the programs before SIGUSR2 stops the containers. */
+  DRVS_SUSPEND_AT_STOP: z.enum(['on', 'off']).default('off'),
   /** QEMU's CPU model for new guests. */
   DRVS_GUEST_CPU: z
     .string()
@@ -124,6 +126,7 @@ export interface AgentConfig {
   scratchFolder?: string;
   quotaCommand?: string;
   allowsAmx?: boolean;
+  suspendsAtStop?: boolean;
   guestCpu?: string;
   logLevel: string;
   command: Command;
@@ -259,6 +262,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     guestCpu: settings.DRVS_GUEST_CPU,
     allowsAmx: settings.DRVS_AMX === 'on',
+    suspendsAtStop: settings.DRVS_SUSPEND_AT_STOP === 'on',
     logLevel: settings.DRVS_LOG_LEVEL,
     command,
   };

@@ -36,6 +36,11 @@ export const SuspendMethods = {
       unlessIdle: z.boolean().default(false),
       /** Saves the tasks that can be saved, and ends the others. Without it, such a task fails the suspension. */
       unsaved: z.literal('end').optional(),
+      /**
+       * The index of the only container that is known to stop next. `unsaved` then ends no task of the others, and the
+       * DRVM resumes if they are not stopped.
+       */
+      leaving: z.int().min(0).optional(),
     }),
     result: SuspendResult,
   },

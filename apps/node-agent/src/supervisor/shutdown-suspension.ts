@@ -1,4 +1,4 @@
-/** `drvs down` asks by a file that the DRVMs be suspended before their containers stop, and reads the outcome from another. */
+/** Suspends DRVMs before their containers stop. `drvs down` asks for that by a file, and reads the outcome from another. */
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +12,7 @@ import {
   SuspendRequest,
   valueOr,
 } from '@drvs/contracts';
+import type { Log } from '../log.js';
 import type { ContainerSupervisor } from './container-supervisor.js';
 
 /** Stands for a request that cannot be read. */
@@ -43,9 +44,17 @@ export async function suspendIfRequested(
   return containers.filter((_, at) => !reports[at]![0]?.keepsRunning);
 }
 
+/** For a container that cannot outlive the agent, while the DRVM's other nodes may stay. Never rejects. */
+export async function suspendBeforeStop(container: ContainerSupervisor, log: Log): Promise<void> {
+  const [report] = await suspend(container, { unsaved: 'end', saved: [] }, container.spec?.index);
+  if (report?.error || report?.result?.unsaved) log.warn(report, 'programs on this node end unsaved');
+  else if (report) log.info(report, 'programs saved');
+}
+
 async function suspend(
   container: ContainerSupervisor,
   { unsaved, saved }: SuspendRequest,
+  leaving?: number,
 ): Promise<SuspendReport> {
   const { spec } = container;
   if (spec === null || spec.storageOnly || saved.includes(spec.drvmId)) return [];
@@ -55,7 +64,7 @@ async function suspend(
   const { drvmName: drvm, drvmId } = spec;
   const mayEnd = unsaved === 'end';
   try {
-    const params = { timeoutMs: SUSPEND_AT_SHUTDOWN_MS, unlessIdle: true };
+    const params = { timeoutMs: SUSPEND_AT_SHUTDOWN_MS, unlessIdle: true, leaving };
     const result = await container.suspend({ ...params, unsaved: mayEnd ? 'end' : undefined });
     return result === null ? [] : [{ drvm, drvmId, result }];
   } catch (error) {

@@ -37,6 +37,9 @@ import { Turns } from './migration/turns.js';
 import { queueBackupMethods } from './queue-backup.js';
 import { SlurmRequests } from './slurm/requests.js';
 
+/** By then the container for which the DRVM was suspended has stopped. A primary resumes the DRVM when it starts. */
+const RESUME_AFTER_MS = 10_000;
+
 export class LinuxPrimary implements Primary {
   readonly system: TaskSystem;
   readonly checkpoints: Checkpoints;
@@ -111,6 +114,9 @@ export class LinuxPrimary implements Primary {
     this.checkpoints = new Checkpoints({ ...parts, freeze }, turns);
     const withCheckpoints = { ...parts, freeze, turns, checkpoints: this.checkpoints };
     this.suspension = new Suspension(withCheckpoints);
+    const resume = (): void => {
+      if (!parts.signal.aborted && !this.system.term.isStopping()) options.restart?.('it was suspended for the stop of another node');
+    };
     this.jobs = new Jobs(parts, jobTable, () => {
       this.runs.measureAll();
       if (!parts.acceptsWork()) return;
@@ -156,7 +162,9 @@ export class LinuxPrimary implements Primary {
       'task.checkMoves': ({ node }) => checkMoves(parts, node),
       'system.suspend': async (params) => {
         if (!this.suspension.isHolding) await borrowing.returnAll(params.unsaved !== undefined);
-        return this.suspension.suspend(params);
+        const result = await this.suspension.suspend(params);
+        if (params.leaving !== undefined && this.suspension.result !== null) setTimeout(resume, RESUME_AFTER_MS).unref();
+        return result;
       },
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
     });

@@ -42,7 +42,7 @@ export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> 
   prepareMove?(index: number): Promise<void>;
 }
 
-interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
+interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly' | 'restart'> {
   readonly slice: Slice;
   /** Runs beside the opening of a new primary, and never throws. */
   onPrimary(): Promise<void>;

@@ -93,6 +93,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
       peers,
       slice,
       spec,
+      restart: options.restart,
       isStorageOnly: options.spec.storageOnly === true,
       emit: (event) => this.#emit(event),
       preparePrimary: (state) => this.#kind.preparePrimary(state),

@@ -3,6 +3,7 @@ import { BlockList, isIPv6, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
 import { DrvsError, isLoopback } from '@drvs/contracts';
 import { toProblem } from '../http/problem.filter.js';
+import { defaultRouters } from './default-routers.js';
 
 /** The first byte of a ClientHello (RFC 8446, section 5.1); no HTTP method begins with it. */
 const HANDSHAKE_RECORD = 0x16;
@@ -58,17 +59,24 @@ export function acceptTls(server: Server, tls: TlsServer, plainFrom: readonly st
 const keyOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
   `${remoteAddress} ${remotePort} ${localAddress}`;
 
-/** @param networks in CIDR notation */
-export function plainPolicy(networks: readonly string[]): (ends: Ends) => boolean {
+/**
+ * @param networks in CIDR notation
+ * @param routers count only if they are listed by themselves. Clients from anywhere can have a router's address, as all those
+ * of rootless Docker do.
+ */
+export function plainPolicy(networks: readonly string[], routers = defaultRouters()): (ends: Ends) => boolean {
   const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
   const allowed = new BlockList();
   for (const network of networks) {
     const [address = '', prefix] = network.split('/');
     allowed.addSubnet(address, Number(prefix), familyOf(address));
   }
+  const relays = new BlockList();
+  for (const router of routers) if (!networks.includes(`${router}/32`)) relays.addAddress(router);
+  const isListed = (address: string): boolean =>
+    allowed.check(address, familyOf(address)) && !relays.check(address, familyOf(address));
   return ({ remoteAddress: remote, localAddress }) =>
-    remote !== undefined &&
-    (isLoopback(remote) || remote === localAddress || allowed.check(remote, familyOf(remote)));
+    remote !== undefined && (isLoopback(remote) || remote === localAddress || isListed(remote));
 }
 
 /** Browsers are redirected. A program would follow in silence and go on sending its token unencrypted, so it gets an error. */

@@ -63,6 +63,8 @@ export class Suspension {
   readonly #closed = new AbortController();
   #suspending: Promise<SuspendResult> | null = null;
   #shutdown: Shutdown | null = null;
+  /** The only slices whose tasks a shutdown may end. Empty: all. */
+  readonly #leaving = new Set<number>();
   #resuming: Promise<void> | null = null;
   /** Every request asks `isHolding`, which must not search thousands of running tasks each time. */
   #mayHaveSuspended = true;
@@ -128,7 +130,8 @@ export class Suspension {
 
   // ── suspending
 
-  suspend({ timeoutMs, unlessIdle, unsaved }: SuspendParams): Promise<SuspendResult> {
+  suspend({ timeoutMs, unlessIdle, unsaved, leaving }: SuspendParams): Promise<SuspendResult> {
+    if (leaving !== undefined) this.#leaving.add(leaving);
     if (unsaved !== undefined) this.#shutdown ??= shutdownWithin(timeoutMs);
     const limitMs = timeoutMs + (unsaved === undefined ? 0 : SHUTDOWN_OVERTIME_MS);
     const closed = AbortSignal.any([this.#closed.signal, this.deps.signal]);
@@ -152,6 +155,7 @@ export class Suspension {
     }).finally(() => {
       this.#suspending = null;
       this.#shutdown = null;
+      this.#leaving.clear();
     });
     return this.#suspending;
   }
@@ -205,10 +209,12 @@ export class Suspension {
     this.#requireSavable(all);
   }
 
-  /** @throws DrvsError naming the tasks that cannot be saved, except at a shutdown */
+  /** @throws DrvsError naming the tasks that cannot be saved, except those that a shutdown may end */
   #requireSavable(all: readonly Work[]): void {
-    const errors = failed(all).map(({ task, failure }) => about(task, failure));
-    if (errors.length === 0 || this.#shutdown !== null) return;
+    const mayEnd = ({ index }: Task): boolean =>
+      this.#shutdown !== null && (this.#leaving.size === 0 || this.#leaving.has(index));
+    const errors = failed(all).flatMap(({ task, failure }) => (mayEnd(task) ? [] : about(task, failure)));
+    if (errors.length === 0) return;
     const named = errors.slice(0, MAX_NAMED_FAILURES).map(({ texts }) => texts.message);
     if (errors.length > named.length) named.push(`and ${errors.length - named.length} more`);
     const cause = errors[0]!;

@@ -18,6 +18,8 @@ export interface TermOptions {
   readonly stateFolder: StateFolder;
   /** As the container was started: a later spec must not resume tasks in a DRVM that is stopped. */
   readonly isStorageOnly: boolean;
+  /** Ends this container's process, which the agent starts again. */
+  readonly restart?: (reason: string) => void;
   spec(): ContainerSpec;
   emit(event: Omit<ContainerEvent, 'drvmId' | 'at'>): void;
   /** A later primary may exist. */
