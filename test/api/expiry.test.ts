@@ -253,14 +253,22 @@ describeWith('restic')('Automatic backups', () => {
     const id = await expired('hpc');
     const accounts = [];
     for (const name of ['eva', 'fer', 'idle', 'gone']) {
-      const data = { name, role: 'member', email: `${name}@x.edu`, tenantId: site.tenantId, passwordHash: '' };
+      const data = {
+        name,
+        role: 'member',
+        email: `${name}@x.edu`,
+        tenantId: site.tenantId,
+        passwordHash: '',
+      };
       const user = await db.user.create({ data });
       if (name === 'idle') continue;
       await (await clientOf(name)).delete('/drvms/hpc/files?path=/a');
       accounts.push({ name, uid: 2_000 + accounts.length, personId: user.id });
     }
     await db.user.update({ where: { name: 'gone' }, data: { restricted: true } });
-    await until('the loss of access is recorded', () => db.drvmUser.count({ where: { leftAt: { not: null } } }));
+    await until('the loss of access is recorded', () =>
+      db.drvmUser.count({ where: { leftAt: { not: null } } }),
+    );
     await db.$executeRaw`UPDATE drvm SET request = request || '{"accounts": "personal"}' WHERE id = ${id}::uuid`;
     const [eva, fer] = [{ uid: 2_000 }, { uid: 2_001 }];
     const closed = { kind: 'directory', mode: 0o700 };
@@ -276,7 +284,12 @@ describeWith('restic')('Automatic backups', () => {
       { path: 'home/fer/thesis', ...fer, mode: 0o600, text: 'thesis' },
       { path: 'home/fer.2009', uid: 2_009, kind: 'directory', mode: 0o755 },
       { path: 'home/shared', kind: 'directory', mode: 0o2775 },
-      { path: 'home/shared/acl', ...eva, text: 'SECRET', acl: 'user::rw-,user:2001:---,group::r--,mask::r--,other::r--' },
+      {
+        path: 'home/shared/acl',
+        ...eva,
+        text: 'SECRET',
+        acl: 'user::rw-,user:2001:---,group::r--,mask::r--,other::r--',
+      },
       { path: 'home/shared/data', ...eva, text: 'data' },
       { path: 'home/shared/private', ...eva, ...closed },
       { path: 'home/shared/private/notes', ...eva, text: 'SECRET' },

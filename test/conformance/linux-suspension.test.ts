@@ -93,7 +93,8 @@ describeAsRoot('a node in Compose that is recreated', () => {
 
   async function keepsTasks(nodes: number) {
     drvm = await AgentDrvm.linux(nodes);
-    const script = 'read id </proc/sys/kernel/random/uuid; echo $id; : >$0; until [ -e go ]; do sleep 0.2; done; echo $id';
+    const script =
+      'read id </proc/sys/kernel/random/uuid; echo $id; : >$0; until [ -e go ]; do sleep 0.2; done; echo $id';
     const home = join(drvm.pool, 'drvms', drvm.id, 'home');
     const pids = [];
     for (const node of ['node1', 'node2'].slice(0, nodes)) {
@@ -105,7 +106,10 @@ describeAsRoot('a node in Compose that is recreated', () => {
     await drvm.until(() => drvm.call('process.list', {}).then(runs, () => false));
     await writeFile(`${home}/go`, '');
     for (const pid of pids)
-      expect(await drvm.outputOf(pid)).toMatchObject({ stdout: expect.stringMatching(/^(.+\n)\1$/), exit: { exitCode: 0 } });
+      expect(await drvm.outputOf(pid)).toMatchObject({
+        stdout: expect.stringMatching(/^(.+\n)\1$/),
+        exit: { exitCode: 0 },
+      });
   }
 
   test('keeps its tasks', () => keepsTasks(1));

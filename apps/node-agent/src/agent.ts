@@ -21,7 +21,11 @@ import type { Log } from './log.js';
 import { nodeInventory } from './node-inventory.js';
 import { type AgentParts, createParts } from './parts.js';
 import { serveRequests } from './requests.js';
-import { forgetSuspendRequest, suspendBeforeStop, suspendIfRequested } from './supervisor/shutdown-suspension.js';
+import {
+  forgetSuspendRequest,
+  suspendBeforeStop,
+  suspendIfRequested,
+} from './supervisor/shutdown-suspension.js';
 import { AGENT_VERSION } from './version.js';
 
 /** How often the host is checked for changes of its resources, and the disk's use measured. */

@@ -151,7 +151,9 @@ async function store(
     if (entry.kind === 'file' && entry.inline === null) large.push(entry);
     else await keep(entry);
   }
-  for (const entry of large.sort((a, b) => Number(!!a.isDoubtful) - Number(!!b.isDoubtful) || a.size - b.size)) {
+  for (const entry of large.sort(
+    (a, b) => Number(!!a.isDoubtful) - Number(!!b.isDoubtful) || a.size - b.size,
+  )) {
     // A file that a program keeps rewriting must not delay the copy of the rest.
     await keep(entry).catch((error: unknown) => {
       if (!isFileChanged(error)) throw error;

@@ -99,10 +99,13 @@ export class GeneratedFiles {
     const isOfVenv = inVenvs.some(
       (name) => VENV_FILES.test(name) || (name === 'lib64' && entry.kind === 'symlink'),
     );
-    if (isOfVenv || CACHE_FILES.test(path) || (await this.#isAsInstalled(path, entry, inline))) return 'entry';
+    if (isOfVenv || CACHE_FILES.test(path) || (await this.#isAsInstalled(path, entry, inline)))
+      return 'entry';
     const folder = this.#toolFolderOf(posix.dirname(path));
     if (folder === undefined) return 'own';
-    return (await this.#toolFolders.get(folder)!(path.slice(folder.length + 1), entry)) ? 'entry' : 'doubtful';
+    return (await this.#toolFolders.get(folder)!(path.slice(folder.length + 1), entry))
+      ? 'entry'
+      : 'doubtful';
   }
 
   #toolFolderOf(path: string): string | undefined {
@@ -126,7 +129,8 @@ export class GeneratedFiles {
     if (folder.endsWith('/renv/library') && (await has('../activate.R')))
       return (_, { kind }) => kind === 'symlink';
     if (folder.endsWith('/.Rproj.user')) return NO_RULE;
-    const tag = (await has('CACHEDIR.TAG')) && (await this.#records.text(`${folder}/CACHEDIR.TAG`, MAX_TAG_BYTES));
+    const tag =
+      (await has('CACHEDIR.TAG')) && (await this.#records.text(`${folder}/CACHEDIR.TAG`, MAX_TAG_BYTES));
     if (!tag || !tag.startsWith(CACHE_SIGNATURE)) return undefined;
     const isPytest = folder.endsWith('/.pytest_cache');
     return (name) => TAGGED_FILES.some((file) => file.test(name)) || (isPytest && name === 'README.md');
@@ -143,7 +147,8 @@ export class GeneratedFiles {
       if (kind === 'symlink') return true;
       const owner = NODE_PACKAGE.exec(`${folder}/${name}`)?.[0];
       if (owner === undefined || listed?.has(owner) === false) return false;
-      if (!unpackedMs.has(owner)) unpackedMs.set(owner, await this.#records.modifiedMsOf(`${owner}/package.json`));
+      if (!unpackedMs.has(owner))
+        unpackedMs.set(owner, await this.#records.modifiedMsOf(`${owner}/package.json`));
       return Math.abs(modifiedMs - unpackedMs.get(owner)!) <= UNPACKED_WITHIN_MS;
     };
   }
@@ -153,7 +158,11 @@ export class GeneratedFiles {
       if (this.#installed.size >= MAX_INSTALLED_FILES) return;
       if (!file.path.startsWith(`${root}/`)) continue;
       this.#installed.set(file.path, file);
-      for (let folder = posix.dirname(file.path); folder.length > root.length + 1; folder = posix.dirname(folder))
+      for (
+        let folder = posix.dirname(file.path);
+        folder.length > root.length + 1;
+        folder = posix.dirname(folder)
+      )
         this.#installedFolders.add(folder);
     }
   }

@@ -32,7 +32,9 @@ export class ToolRecords {
 
   async sitePackagesOf(root: string): Promise<string[]> {
     const names = await this.list(`${root}/lib`);
-    return names.filter((name) => PYTHON_LIBRARY.test(name)).map((name) => `${root}/lib/${name}/site-packages`);
+    return names
+      .filter((name) => PYTHON_LIBRARY.test(name))
+      .map((name) => `${root}/lib/${name}/site-packages`);
   }
 
   /** https://packaging.python.org/en/latest/specifications/recording-installed-packages/ */
@@ -60,10 +62,14 @@ export class ToolRecords {
       if (record === null) continue;
       const recordedMs = await this.modifiedMsOf(path);
       const hashes = new Map(
-        record.paths_data?.paths.map((each) => [each._path, each.sha256_in_prefix ?? each.sha256 ?? undefined]),
+        record.paths_data?.paths.map((each) => [
+          each._path,
+          each.sha256_in_prefix ?? each.sha256 ?? undefined,
+        ]),
       );
       yield { path, recordedMs };
-      for (const file of record.files) yield { path: posix.join(root, file), recordedMs, sha256: hashes.get(file) };
+      for (const file of record.files)
+        yield { path: posix.join(root, file), recordedMs, sha256: hashes.get(file) };
     }
   }
 

@@ -154,13 +154,19 @@ export class WorkFolder {
       if (after === null) await generated.enter(root, hasIn(''));
       for (const [entry, inline] of page) {
         if (entry.path.startsWith(skipped)) continue;
-        const verdict = await generated.judge(`${root}/${entry.path}`, entry, inline, hasIn(`${entry.path}/`));
+        const verdict = await generated.judge(
+          `${root}/${entry.path}`,
+          entry,
+          inline,
+          hasIn(`${entry.path}/`),
+        );
         if (verdict === 'tree') skipped = `${entry.path}/`;
         if ((verdict === 'tree' || verdict === 'entry') && this.#leaveOut(entry, verdict)) continue;
         const isLate = result.changed?.includes(entry.path) ?? isAfterDue(entry.modifiedMs);
         const found = { entry, path: posix.join(path, entry.path), isLate };
         if (verdict !== 'doubtful' || ++this.#leftOut.count > MAX_LEFT_OUT) yield { ...found, inline };
-        else if (doubtful.length <= this.maxEntries) doubtful.push({ ...found, inline: null, isDoubtful: true });
+        else if (doubtful.length <= this.maxEntries)
+          doubtful.push({ ...found, inline: null, isDoubtful: true });
       }
       if (result.next === null) return yield* doubtful;
       // Behind all names in the skipped folder.

@@ -41,6 +41,9 @@ export function registerFinalBackups(backup: Command, shell: Shell): void {
         shell.api.open('get', '/final-backups/{id}/archive', { id: found.id }),
       );
       shell.result({ file, ...found }, () =>
- found.isWhole ? `${file} has the files of ${found.drvm}\n` : `${file} has your home in ${found.drvm}, and what you could read in /home/shared\n`);
+        found.isWhole
+          ? `${file} has the files of ${found.drvm}\n`
+          : `${file} has your home in ${found.drvm}, and what you could read in /home/shared\n`,
+      );
     });
 }

@@ -37,7 +37,11 @@ export function useUnsavedText(
   };
   useLeaveWarning(hasUnsaved);
   useNavigationGuard(hasUnsaved, onLeave);
-  return { hasUnsaved, discard: () => fields.clear(), fieldEvents: { onFocus: track, onInput: track, onReset: forget } };
+  return {
+    hasUnsaved,
+    discard: () => fields.clear(),
+    fieldEvents: { onFocus: track, onInput: track, onReset: forget },
+  };
 }
 
 /** A move in the history cannot be cancelled, so it is hidden from the router, and this page's entry is pushed again. */

@@ -115,7 +115,8 @@ export class LinuxPrimary implements Primary {
     const withCheckpoints = { ...parts, freeze, turns, checkpoints: this.checkpoints };
     this.suspension = new Suspension(withCheckpoints);
     const resume = (): void => {
-      if (!parts.signal.aborted && !this.system.term.isStopping()) options.restart?.('it was suspended for the stop of another node');
+      if (!parts.signal.aborted && !this.system.term.isStopping())
+        options.restart?.('it was suspended for the stop of another node');
     };
     this.jobs = new Jobs(parts, jobTable, () => {
       this.runs.measureAll();
@@ -163,7 +164,8 @@ export class LinuxPrimary implements Primary {
       'system.suspend': async (params) => {
         if (!this.suspension.isHolding) await borrowing.returnAll(params.unsaved !== undefined);
         const result = await this.suspension.suspend(params);
-        if (params.leaving !== undefined && this.suspension.result !== null) setTimeout(resume, RESUME_AFTER_MS).unref();
+        if (params.leaving !== undefined && this.suspension.result !== null)
+          setTimeout(resume, RESUME_AFTER_MS).unref();
         return result;
       },
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),

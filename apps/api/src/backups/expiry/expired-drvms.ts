@@ -139,7 +139,11 @@ async function confirm(
   const unchanged = await tx.$queryRaw<unknown[]>`SELECT 1 FROM lease
     WHERE drvm_id = ${drvmId}::uuid AND generation = ${generation} AND state = 'ended' AND NOT is_held FOR UPDATE`;
   const facts = await factsOf(tx, lease);
-  if (unchanged.length === 0 || facts.latest?.id !== id || nextDeletionStep(facts, Date.now()).do !== 'delete')
+  if (
+    unchanged.length === 0 ||
+    facts.latest?.id !== id ||
+    nextDeletionStep(facts, Date.now()).do !== 'delete'
+  )
     throw new DrvsError('StateConflict', msg`${lease.drvm.name} has changed since its backup`);
   const { manifest } = await tx.backup.findUniqueOrThrow({ where: { id } });
   const keptUntil = Manifest.parse(manifest).keptUntil!;

@@ -74,7 +74,14 @@ export class FinalBackupsService {
     const tenantId = actor.tenantId ?? undefined;
     const posts = await tx.courseStaff.findMany({ where: { userId, role: 'teacher' } });
     const taught = { courseId: { in: posts.map(({ courseId }) => courseId) } };
-    const drvm = { OR: [{ ownerId: userId }, { users: { some: { userId } } }, { seat: { members: { some: { userId } } } }, { seat: taught }] };
+    const drvm = {
+      OR: [
+        { ownerId: userId },
+        { users: { some: { userId } } },
+        { seat: { members: { some: { userId } } } },
+        { seat: taught },
+      ],
+    };
     const owned = { OR: [...heldBy(userId), taught] };
     const told = await byRecipient(tx, [
       ...(await leaseNotices(tx, Date.now(), { tenantId, ...(!isAdministrator && { drvm }) })),
@@ -152,7 +159,11 @@ export class FinalBackupsService {
   }
 }
 
-async function readOffer(restic: Restic, offer: Offer, take: (batch: ArchiveBatch) => unknown): Promise<void> {
+async function readOffer(
+  restic: Restic,
+  offer: Offer,
+  take: (batch: ArchiveBatch) => unknown,
+): Promise<void> {
   const manifest = Manifest.parse(offer.manifest);
   if (offer.onlyOf === null) return readFiles(restic, manifest, take, async () => {});
   const read = readerOf(restic, manifest);

@@ -55,7 +55,10 @@ function mayRead({ kind, uid, gid, mode, acl }: ArchiveEntry, account: StoredAcc
   if (uid === account.uid) return true;
   const needed = kind === 'directory' ? 0o5 : 0o4;
   // With an ACL, the group's bits of the mode are its mask.
-  const [byMask, byOthers] = [mode >> 3, mode].map((bits) => (bits & needed) === needed) as [boolean, boolean];
+  const [byMask, byOthers] = [mode >> 3, mode].map((bits) => (bits & needed) === needed) as [
+    boolean,
+    boolean,
+  ];
   const rules = (tag: string): boolean[] =>
     [...(acl ?? '').matchAll(new RegExp(`${tag}:(.).(.)`, 'g'))].map(
       ([, read, search]) => read === 'r' && (kind !== 'directory' || search === 'x'),

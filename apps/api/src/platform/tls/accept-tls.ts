@@ -64,7 +64,10 @@ const keyOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
  * @param routers count only if they are listed by themselves. Clients from anywhere can have a router's address, as all those
  * of rootless Docker do.
  */
-export function plainPolicy(networks: readonly string[], routers = defaultRouters()): (ends: Ends) => boolean {
+export function plainPolicy(
+  networks: readonly string[],
+  routers = defaultRouters(),
+): (ends: Ends) => boolean {
   const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
   const allowed = new BlockList();
   for (const network of networks) {

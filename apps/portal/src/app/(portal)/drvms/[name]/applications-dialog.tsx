@@ -1,7 +1,6 @@
 'use client';
 
 import { Anchor, Button, Group, Text, TextInput } from '@mantine/core';
-import Link from 'next/link';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -10,6 +9,7 @@ import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
+import Link from '@/parts/link';
 import { jobHref } from '@/parts/links';
 import { SshCommand } from '@/parts/ssh-command';
 import { usePolledQuery } from '@/parts/use-polled-query';
