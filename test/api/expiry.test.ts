@@ -234,6 +234,18 @@ describeWith('restic')('Automatic backups', () => {
     expect(await db.event.count({ where: { drvmId: id, kind: 'lease.deletion-blocked' } })).toBe(1);
   });
 
+  test('an expired DRVM is kept until its node is upgraded', async () => {
+    const id = await expired('old');
+    const { agentVersion } = await db.node.findFirstOrThrow();
+    await db.node.updateMany({ data: { agentVersion: '0.5.0' } });
+    await check(4).finally(() => db.node.updateMany({ data: { agentVersion } }));
+    expect((await admin.get(`/drvms/${id}/lease`)).expect(200).keptBecause).toMatch(
+      /^node1 must be upgraded/,
+    );
+    await check(3);
+    expect(await exists(id)).toBe(false);
+  });
+
   test('a suspended DRVM whose lease is extended during the backup is kept, and backed up again at its next end', async () => {
     const id = await expired('saved', 'suspend');
     beforeExport = async () =>

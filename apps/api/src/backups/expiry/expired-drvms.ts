@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { dirname, isAbsolute } from 'node:path';
-import { DrvsError, msg, type StoredAccount } from '@drvs/contracts';
+import { compareReleases, DrvsError, msg, type StoredAccount } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { holdingOf, WITH_OWNERS } from '../../drvms/leases/lease-audience.js';
 import { LeaseLoop, type LeaseRow } from '../../drvms/leases/lease-loop.js';
@@ -27,6 +27,8 @@ const DAY_MS = 86_400_000;
 const MIB = 2 ** 20;
 /** Left free beside a repository in a folder, whose disk may also hold the database. */
 const RESERVE_MIB = 1_024;
+/** The backups of earlier nodes lack the snapshots of guests, and may have stale bytes. */
+const COMPLETE_BACKUPS_SINCE = '0.6.0';
 /** Something else has changed the DRVM or its lease meanwhile, and the next check decides. */
 const OVERTAKEN = ['OperationUnderWay', 'StateConflict', 'NotFound'];
 
@@ -79,6 +81,12 @@ export class ExpiredDrvms {
   }
 
   async #backUp({ drvmId, generation }: LeaseRow, nowMs: number, signal: AbortSignal): Promise<void> {
+    const nodes = await this.database.unrestricted.node.findMany({
+      where: { slices: { some: { drvmId } } },
+      select: { name: true, agentVersion: true },
+    });
+    const old = nodes.find(({ agentVersion }) => compareReleases(agentVersion, COMPLETE_BACKUPS_SINCE) < 0);
+    if (old) throw new DrvsError('BackupFailed', msg`${old.name} must be upgraded to make a complete backup`);
     const { location } = await this.catalog.repository(signal);
     const use = await this.database.unrestricted.drvmDiskUse.findUnique({ where: { drvmId } });
     if (isAbsolute(location) && (await freeMiBAt(location)) < (use?.usedMiB ?? 0) + RESERVE_MIB)
