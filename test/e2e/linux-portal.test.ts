@@ -9,6 +9,7 @@ import { eventually, type Stack, startStack, words } from '../support/stack.js';
 const SLOW_MS = 1_200_000;
 /** The first linux DRVM and the first migration may fetch programs. */
 const WAIT_MS = 600_000;
+const STEP_MS = 180_000;
 
 describeAsRoot('A linux DRVM in the portal', () => {
   describeWith('chromium', 'vim')('for the administrator of a department', () => {
@@ -19,7 +20,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
     async function pageOf(user, role, path) {
       const { password } = await stack.json(...words(`user create ${user} --role ${role}`));
       const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 1360, height: 900 } });
-      context.setDefaultTimeout(WAIT_MS);
+      context.setDefaultTimeout(STEP_MS);
       return signIn(context, stack.url, user, password, path);
     }
 

@@ -48,6 +48,25 @@ describe('the form for a new DRVM', () => {
     );
   });
 
+  it('shows no purpose as chosen while the proposal is unknown, so that a click on any of them counts', async () => {
+    await show(<NewDrvmScreen />, {
+      role: 'tenant-admin',
+      address: '/drvms/new',
+      api: {
+        dvosKinds,
+        site: aSite({ defaultDvos: 'linux' }),
+        tenants: PENDING,
+        planDrvm: PENDING,
+        images: pageOf([]),
+        environments: pageOf([]),
+      },
+    });
+    await screen.findByText(/^Choose linux/);
+    expect(screen.queryAllByRole('radio', { checked: true })).toEqual([]);
+    await user.click(screen.getByRole('radio', { name: /^Jobs and SSH/ }));
+    screen.getByRole('radio', { name: /^Jobs and SSH/, checked: true });
+  });
+
   it('puts a DRVM for jobs on one node when only its name is typed', async () => {
     const api = await showForm('/drvms/new', ['linux']);
     await screen.findByText(/^Choose linux/);

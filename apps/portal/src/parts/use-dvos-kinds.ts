@@ -13,6 +13,7 @@ export const useDvosKind = (dvos: string): Kinds['dvosKinds'][number] | undefine
   useDvosKinds().find(({ name }) => name === dvos);
 
 /** The kind that a creation gets if it names none. `lacksLinux`: it is mol only because no node offers linux. */
-export function useDefaultDvos(): { defaultDvos: string; lacksLinux: boolean } {
-  return useQuery({ query: SiteQuery })[0].data?.site ?? { defaultDvos: 'linux', lacksLinux: false };
+export function useDefaultDvos(): { defaultDvos: string; lacksLinux: boolean; isLoaded: boolean } {
+  const site = useQuery({ query: SiteQuery })[0].data?.site;
+  return { defaultDvos: 'linux', lacksLinux: false, ...site, isLoaded: site !== undefined };
 }

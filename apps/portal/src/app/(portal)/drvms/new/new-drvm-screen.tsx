@@ -82,13 +82,15 @@ export function NewDrvmScreen() {
   const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
   const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
-  const { defaultDvos, lacksLinux } = useDefaultDvos();
+  const { defaultDvos, lacksLinux, isLoaded } = useDefaultDvos();
   // A department that was allowed linux gets it proposed also where the site's default is mol.
   const proposesLinux =
     !lacksLinux &&
     (department?.allowedDvos.includes('linux') ||
       (defaultDvos === 'linux' && (!department || viewer.role === 'supra-admin')));
   const purpose = chosenPurpose ?? (proposesLinux ? 'jobs' : 'webassembly');
+  // A click on a checked radio button is no change, so a proposal that may still change is not shown as checked.
+  const isPurposeSettled = chosenPurpose !== undefined || (isLoaded && data !== undefined);
   const proposed = PURPOSES[purpose];
   const dvos = chosenDvos ?? proposed.dvos;
   const cpu = typedCpu ?? proposed.cpu;
@@ -154,7 +156,10 @@ export function NewDrvmScreen() {
       <ScreenHead title={t('title')} what={t('what')} />
       <PageForm onSubmit={submit} gap="lg">
         <Paper className="card" p="lg" radius="md">
-          <PurposeField value={dvos === proposed.dvos ? purpose : null} onChange={choosePurpose} />
+          <PurposeField
+            value={isPurposeSettled && dvos === proposed.dvos ? purpose : null}
+            onChange={choosePurpose}
+          />
           {lacksLinux && (
             <Text size="sm" mb="lg" role="note">
               {t('lacksLinux')}
