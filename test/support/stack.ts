@@ -113,7 +113,12 @@ export async function startStackFrom(
     command === join(ROOT, 'drvs') && canRunInProcess(words, folder)
       ? runInProcess(words, folder, { ...environment, ...env })
       : collect(start(words, env));
-  const drvs = (...words: string[]) => run(words);
+  const drvs = async (...words: string[]) => {
+    const result = await run(words);
+    // A restore issues a new token, and puts the former one on hold.
+    if (words.includes('--restore') && result.code === 0) config.token = (await readConfig()).token;
+    return result;
+  };
   const down = async () => {
     await collect(start(['down', '--data', data, '--purge', '--yes']));
     await rm(folder, { recursive: true, force: true });
@@ -134,10 +139,9 @@ export async function startStackFrom(
       `drvs up exited with ${result.code}\n${result.stdout}\n${result.stderr}\n${log.slice(-2_000)}`,
     );
   }
-  const config = JSON.parse(await readFile(join(folder, '.config/drvs/config.json'), 'utf8')) as {
-    url: string;
-    token: string;
-  };
+  const readConfig = async (): Promise<{ url: string; token: string }> =>
+    JSON.parse(await readFile(join(folder, '.config/drvs/config.json'), 'utf8'));
+  const config = await readConfig();
 
   const rest: Stack['rest'] = async (method, path, body, token = config.token) => {
     const response = await fetch(`${config.url}/api/v1/${path}`, {
