@@ -142,6 +142,17 @@ describeWith('restic')('Automatic backups', () => {
     (await admin.send('PUT', '/courses/net/staff/prof', { role: 'teacher' })).expect(200);
     await settled();
     const { id: drvmId } = await db.drvm.findFirstOrThrow({ where: { name: 'net-a' } });
+    const run = {
+      drvmId,
+      number: 1,
+      pid: 1,
+      command: 'solve',
+      startedBy: 'ana',
+      startedAt: ago(1),
+      state: 'exited',
+    };
+    await db.run.create({ data: { ...run, outputBytes: 9, keptBytes: 9 } });
+    await db.runOutput.create({ data: { drvmId, number: 1, bytes: Buffer.from('answer 42') } });
     const toAll = (own, ofCourse) => [
       ...Object.entries({ ana: 'a', bea: 'a', cai: 'b', dan: 'c' }).map(
         ([name, team]) => `${name}@x.edu [DRVS] ${own.replace('NAME', `net-${team}`)}`,
@@ -188,7 +199,9 @@ describeWith('restic')('Automatic backups', () => {
       DRVS_TOKEN: token,
     });
     expect(ended).toMatchObject({ code: 0 });
-    expect(gunzipSync(readFileSync(file)).toString()).toContain(`thesis of ${drvmId}`);
+    expect(gunzipSync(readFileSync(file)).toString()).toMatch(
+      new RegExp(`thesis of ${drvmId}.*drvs-runs/1.txt.*answer 42`, 's'),
+    );
     const listedFor = async (name) =>
       (await (await clientOf(name)).get('/final-backups'))
         .expect(200)

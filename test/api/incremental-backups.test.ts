@@ -16,7 +16,7 @@ import { parseParameters } from '../../libs/dvos/src/driver/methods.js';
 import { PoolFiles } from '../../libs/dvos/src/supervisor/files/pool-files.js';
 import { backupProbePath, inodesOpenForWriting } from '../../libs/dvos/src/supervisor/host/backup-probe.js';
 import { labTest } from '../support/lab.js';
-import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { describeAsRoot, describeWith, testWith } from '../support/requirements.js';
 
 jest.setTimeout(180_000);
 
@@ -139,6 +139,18 @@ describeWith('restic', 'cc')('An incremental backup', () => {
 
   const TREE = `mkdir a a.b gone; head -c 1500000 /dev/urandom >a/large; ln a/large link; echo 1 >a/same; echo 2 >a.b/mode
     echo 3 >gone/file; ln -s a/same symlink; echo 4 >"$(printf 'caf\\351\\nx')"; touch empty`;
+
+  testWith('acl')('restores extended attributes, also when nothing else of a file has changed', async () => {
+    const home = newHome(`mkdir folder; echo 1 >small; head -c 100000 /dev/urandom >large; echo 2 >later
+      setfattr -n user.origin -v 'año=1' small folder; setfattr -n user.empty small
+      setfattr -n "user.a b=%41$(printf '\\351')" -v 0x00ff0a large; chmod 400 large`);
+    const attributesOf = ({ sh }) => sh('getfattr -hd -e hex folder large later small');
+    const first = await backUp(home);
+    home.change('setfattr -n user.tag -v new later');
+    const second = await backUp(home, first);
+    expect(attributesOf(home).match(/^user/gm)).toHaveLength(5);
+    expect(attributesOf(await restore(second))).toBe(attributesOf(home));
+  });
 
   test('reads only the changed files, also one with its old size and time, and restores the whole tree', async () => {
     const home = newHome(TREE);

@@ -161,9 +161,13 @@ test('gives all the output that the pool has, and keeps its run until that is de
   await site.database.pool.query(`UPDATE run SET ended_at = '2001-01-01' WHERE drvm_id = '${id}';
     INSERT INTO run (drvm_id, number, pid, command, started_by, started_at, state)
     SELECT '${id}', n, 0, 'x', 'x', now(), 'exited' FROM generate_series(2, 502) n`);
+  await site.database.pool.query(
+    `UPDATE run SET stored_bytes = 5, ended_at = '2001-01-01' WHERE drvm_id = '${id}' AND number = 2`,
+  );
   await site.database.system((tx) => runRepository.prune(tx, id));
   await site.api.app.get(RetentionService).sweep(Date.now());
   expect(await rest('GET', 'drvms/whole/runs/1')).toMatchObject({ keptBytes: output.length, lostBytes: 0 });
+  expect(await rest('GET', 'drvms/whole/runs/2')).toMatchObject({ keptBytes: 5 });
   expect((await outputOf('whole', 1)) === output).toBe(true);
   await rest('DELETE', 'drvms/whole/runs/1/output');
   expect([programs.has(pid), await outputOf('whole', 1)]).toEqual([false, '']);

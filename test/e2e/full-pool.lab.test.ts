@@ -108,6 +108,23 @@ describeAsRoot('A small pool without quotas', () => {
       await expectRows();
     });
 
+    test('single writes of 2 GiB are ended before they fill the pool', async () => {
+      const write = `python3 -c "import mmap, os, sys; os.write(1, mmap.mmap(-1, 2 << 30, mmap.MAP_PRIVATE))"`;
+      const { pid } = await startTask(stack, 'shared', [
+        'bash',
+        '-c',
+        `for n in 1 2 3; do ${write} >large$n & done; wait`,
+      ]);
+      started = { drvm: 'shared', pid };
+      let leastMiB = Number.POSITIVE_INFINITY;
+      const watch = setInterval(() => {
+        leastMiB = Math.min(leastMiB, (pool().bavail * pool().bsize) / MIB);
+      }, 5);
+      await stack.rest('GET', `drvms/shared/processes/${pid}/wait`).finally(() => clearInterval(watch));
+      expect(leastMiB).toBeGreaterThan(20);
+      await expectRows();
+    });
+
     test('in an overcommitted pool, only the DRVM that grows is stopped', async () => {
       host(`fallocate -l ${pool().bavail * pool().bsize - 800 * MIB} pool/filler`);
       await untilStopped('shared', ': over; while :; do head -c 8M /dev/zero; sleep 0.03; done >large');

@@ -17,7 +17,11 @@ jest.setTimeout(SLOW_MS);
 const LARGE_BYTES = 40_000_000;
 
 describeAsRoot('The backups of a linux DRVM', () =>
-  describeWith('restic', 'ssh')('with personal accounts and a queue', () => {
+  describeWith(
+    'restic',
+    'ssh',
+    'acl',
+  )('with personal accounts and a queue', () => {
     // restic stores no volume while the file `closed` exists, which keeps a backup in the middle of its files.
     const gate = mkdtempSync(join(tmpdir(), 'drvs-gate-'));
     const wait = `case "$*" in *--tag=volume:*) touch ${gate}/reached; while [ -e ${gate}/closed ]; do sleep 0.1; done;; esac`;
@@ -103,6 +107,38 @@ describeAsRoot('The backups of a linux DRVM', () =>
           .sort(),
       );
       await succeed(stack, `backups/${scheduled.id}/verify`);
+    });
+
+    test('bring back the output of runs and extended attributes after an automatic deletion', async () => {
+      await drvs(
+        'drvm create brief --tenant fisica --owner ana --dvos linux --cpu 0.5 --memory 300Mi --nodes 1 --lease 1d',
+      );
+      const scripts = ['seq 500000', 'touch tagged; setfattr -n user.origin -v lab tagged; echo short'];
+      for (const script of scripts) {
+        const { pid } = await rest(
+          'POST',
+          'drvms/brief/processes',
+          { program: 'sh', args: ['-ec', script] },
+          'ana',
+        );
+        await rest('GET', `drvms/brief/processes/${pid}/wait`);
+      }
+      const outputsOf = (name) => Promise.all(['1', '2'].map((run) => cli('ana', 'output', name, run)));
+      const before = await outputsOf('brief');
+      expect(before.map(({ stdout }) => stdout.length)).toEqual([3_388_895, 6]);
+      await drvs('drvm suspend brief');
+      await stackSql(
+        stack,
+        `UPDATE lease SET state = 'ended', starts_at = '2020-01-01', ends_at = '2020-02-01', ended_at = '2020-02-01'`,
+      );
+      const { id } = await until('it is deleted', async () => (await stack.list('final-backups'))[0]);
+      await succeed(stack, `backups/${id}/restore`, { name: 'again' });
+      expect(await outputsOf('again')).toEqual(before);
+      expect(
+        await cli('ana', ...words('run again getfattr --only-values -n user.origin tagged')),
+      ).toMatchObject({
+        stdout: 'lab',
+      });
     });
   }),
 );

@@ -76,6 +76,11 @@ export class MockSlices {
         disk: this.disk,
         requireRoom: async () => {},
         reserveUpload: async () => {},
+        reserveOutput: async (bytes) => {
+          const outputs = await this.parts.table.keptOutputs();
+          if (outputs.reduce((sum, each) => sum + each.bytes, bytes) > this.disk.limitBytes)
+            throw new Error('full');
+        },
         append: async () => {},
         usage: { attach() {}, diskOf() {}, isOverLimit: () => false },
       },

@@ -4,7 +4,7 @@ import type { ContainerContracts } from './method-contract.js';
 
 /** An attached process blocks in `write` while this much of its output is unacknowledged. */
 export const OUTPUT_WINDOW_BYTES = 2 * 1_048_576;
-/** The run history holds this much of the end of a run's output. A run with more in its DRVM's pool never expires. */
+/** The run history holds this much of the end of a run's output. */
 export const RUN_TAIL_BYTES = 1_048_576;
 /** Standard input in one request. */
 export const MAX_INPUT_BYTES = 256 * 1024;
@@ -68,9 +68,16 @@ export const AttachmentMethods = {
   /** The body is the next piece of the stored output from `offset` on, or the first that is kept after it. It is empty at the end. */
   'process.readOutput': {
     policy: { rights: 'task', retry: 'safe', route: 'primary', feature: 'logins' },
-    tags: ['routine'],
+    tags: ['keepsFiles', 'routine'],
     params: Position,
     result: z.object({ offset: z.number() }),
+  },
+  /** Stores the body as the output at `offset` of a run from a backup. No task of the DRVM may have had that pid. */
+  'process.importOutput': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'logins' },
+    tags: ['routine'],
+    params: Position.extend({ personId: z.string().optional() }),
+    result: z.object({}),
   },
   /** Deletes what the process has printed so far. */
   'process.deleteOutput': {

@@ -9,6 +9,8 @@ export const ARCHIVE_BATCH_PIECES = 256;
 export const MAX_ARCHIVE_PATH_LENGTH = 16_384;
 /** Files whose other names are still to come. Beyond that, an export stores hard links as copies. */
 export const MAX_OPEN_LINKS = 100_000;
+/** Of one entry's `attributes` as JSON. Linux allows 64 KiB for one value, and ext4 about 4 KiB for all. */
+export const MAX_ATTRIBUTES_LENGTH = 400_000;
 /** An incremental export learns of the previous backup's files in pages of this size. */
 export const MAX_KNOWN_FILES = 4_096;
 
@@ -44,12 +46,18 @@ export const ArchiveEntry = z.object({
   /** Only DRVMs with personal accounts store ACLs. */
   acl: Acl.optional(),
   defaultAcl: Acl.optional(),
+  /** The other extended attributes, in Base64. `%XX` in a name stands for a byte. */
+  attributes: z.record(z.string().regex(/^user\.[!-<>-~]{1,750}$/), z.base64()).optional(),
 });
 export type ArchiveEntry = z.infer<typeof ArchiveEntry>;
 
 /** What an entry adds to the size of a batch, besides its data. */
-export const textLengthOf = ({ path, target, acl = '', defaultAcl = '' }: ArchiveEntry): number =>
-  path.length + target.length + acl.length + defaultAcl.length;
+export const textLengthOf = ({ path, target, acl = '', defaultAcl = '', attributes }: ArchiveEntry): number =>
+  path.length +
+  target.length +
+  acl.length +
+  defaultAcl.length +
+  (attributes ? JSON.stringify(attributes).length : 0);
 
 /** A range of an entry's data. The bytes of a batch's pieces follow one another in its body. */
 const ArchivePiece = z.object({
@@ -62,7 +70,7 @@ const ArchivePiece = z.object({
   inodeNumber: z.string().max(20).optional(),
   /** A hash of a sparse file's map. The map can change while the stamp does not. */
   mapHash: Stamp.optional(),
-  /** The stamp is known, so this is the file's only piece. It has neither data nor ACLs. */
+  /** The stamp is known, so this is the file's only piece. It has neither data nor extended attributes. */
   isUnchanged: z.boolean().optional(),
   /** Set for a file with several names. */
   inode: z.object({ key: z.string().max(100), names: Count }).optional(),
@@ -169,7 +177,7 @@ export const ArchiveMethods = {
   'archive.commitImport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     params: Session,
-    result: z.object({}),
+    result: z.object({ warnings: z.array(z.string()).optional() }),
   },
 } as const satisfies ContainerContracts;
 

@@ -37,7 +37,7 @@ test('each method has the expected rights', () => {
       job.list job.listUnfit job.pause job.planDrain job.requeueOn job.reserve job.save job.saved
       job.previewRequeue job.show job.usage
       port.write stream.close stream.read stream.write
-      process.list process.listEnded process.migrate process.wait`),
+      process.importOutput process.list process.listEnded process.migrate process.wait`),
   });
 });
 

@@ -37,6 +37,8 @@ export const DiskBrakes = z.object({
   all: z.int().min(0).optional(),
   /** While `/home` is measured, each node stops the writers once its tasks have written that much. A new `serial` begins anew. */
   pause: z.object({ serial: z.int(), afterBytes: z.number() }).optional(),
+  /** What stopped processes may still add to the pool on each node. Past it, one that is in a long `write` is killed. */
+  roomBytes: z.number().optional(),
   owners: z.array(
     z.object({
       /** The host uid of the files that are over their limit. */

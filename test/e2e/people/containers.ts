@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { labTest, labTestWith } from '../../support/lab.js';
+import { testWith } from '../../support/requirements.js';
 import { busyboxSif, sifOf, withBusybox } from '../../support/sif.js';
 import { folder, run, SLOW_MS, stack } from '../interactive/site.js';
 import {
@@ -127,6 +128,14 @@ export function containerTests() {
     await open('return');
     await ended(neighbour.pid);
     await untilJob(id, { state: 'COMPLETED' });
+  });
+
+  testWith('identity-programs')("musl's posix_fallocate works in a pool without quotas", async () => {
+    const build = `musl-gcc '${join(import.meta.dirname, '../programs/allocate.c')}' -o root/bin/allocate
+      mkdir root/lib; cp -L /lib/ld-musl-*.so.1 root/lib; mksquashfs root result -quiet -no-progress`;
+    writeFileSync(join(folder, 'allocate.sif'), sifOf(withBusybox('allocate', build)));
+    await run('scp allocate.sif lab@drvs:');
+    expect(await sh('ana', 'apptainer exec -e allocate.sif allocate')).toBe('0 3000000 1 kept\n'.repeat(2));
   });
 
   labTestWith('identity-programs')(

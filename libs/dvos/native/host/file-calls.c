@@ -3,8 +3,9 @@
  * A request is a line with a number, an operation, a path in /proc/PID/fd, and the arguments below. Its response is a
  * line with that number, errno and the result. Operations with IDS run concurrently, with only the rights of those ids.
  *
- *     get NAME                 prints an extended attribute in hexadecimal
- *     set NAME [HEX]           sets or removes one
+ *     list                     prints the names of the extended attributes in hexadecimal, each followed by a zero byte
+ *     get NAME                 prints one in hexadecimal; %XX in NAME stands for a byte
+ *     set NAME [xHEX]          sets or removes one
  *     attributes IDS TARGET    gives the file the group, mode and extended attributes of TARGET
  *     contents IDS TARGET      writes the file's bytes over those of TARGET
  *     share IDS                gives the group the owner's permissions in the whole directory
@@ -19,6 +20,7 @@
 #include <linux/magic.h>
 #include <linux/posix_acl.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -153,10 +155,20 @@ static int run_as(const char *operation, const char *path, char *ids, const char
   _exit(0);
 }
 
+static char *unescape(char *name) {
+  char *to = name;
+  for (const char *from = name; *from; to++) {
+    if (*from == '%' && sscanf(from + 1, "%2hhx", (unsigned char *)to) == 1) from += from[2] ? 3 : 2;
+    else *to = *from++;
+  }
+  *to = '\0';
+  return name;
+}
+
 static int set_attribute(const char *path, const char *name, const char *hex) {
   size_t length = 0;
   if (!hex) return removexattr(path, name);
-  while (length < sizeof value && sscanf(hex + 2 * length, "%2hhx", value + length) == 1) length++;
+  while (length < sizeof value && sscanf(hex + 1 + 2 * length, "%2hhx", value + length) == 1) length++;
   return setxattr(path, name, value, length, 0);
 }
 
@@ -177,13 +189,14 @@ int main(void) {
   signal(SIGCHLD, SIG_IGN);
   for (size_t size; getline(&line, &size, stdin) > 0;) {
     for (int index = 0; index < 5; index++) words[index] = strtok(index ? NULL : line, " \n");
-    if (!words[3]) errx(2, "the request is malformed");
+    bool is_list = words[2] && !strcmp(words[1], "list");
+    if (!words[3] && !is_list) errx(2, "the request is malformed");
     const char *number = words[0], *operation = words[1], *path = words[2];
-    if (!strcmp(operation, "get")) {
-      ssize_t length = getxattr(path, words[3], value, sizeof value);
+    if (is_list || !strcmp(operation, "get")) {
+      ssize_t length = is_list ? listxattr(path, (char *)value, sizeof value) : getxattr(path, unescape(words[3]), value, sizeof value);
       respond(number, length < 0 ? errno : 0, length);
     } else if (!strcmp(operation, "set")) {
-      respond(number, set_attribute(path, words[3], words[4]) < 0 ? errno : 0, 0);
+      respond(number, set_attribute(path, unescape(words[3]), words[4]) < 0 ? errno : 0, 0);
     } else {
       pid_t child = fork();
       if (child < 0) respond(number, ENOMEM, 0);

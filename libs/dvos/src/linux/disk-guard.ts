@@ -75,10 +75,11 @@ export class DiskGuard {
     if (signal.aborted) return;
     files.usage.attach({
       listDeleted: () => this.#listDeleted(),
-      listOutput: () =>
-        table
-          .withKeptOutput()
-          .map(({ uid, log }) => ({ owner: uid && this.#disks.ownerOf(uid), bytes: log.keptBytes })),
+      listOutput: async () =>
+        (await table.keptOutputs()).map(({ uid, bytes }) => ({
+          owner: uid && this.#disks.ownerOf(uid),
+          bytes,
+        })),
       limits: people.table && this.#disks,
     });
     while (!signal.aborted) {
@@ -161,8 +162,10 @@ export class DiskGuard {
 
   /** What the DRVM may still add, as last measured. */
   #leftBytes({ roomBytes }: PoolSpace): number {
-    const { hasQuota, disk } = this.deps.files;
-    return hasQuota ? roomBytes : Math.min(roomBytes, disk.limitBytes - disk.usedBytes);
+    const { hasQuota, isLeftToQuota, disk } = this.deps.files;
+    // The limits of people include their output.
+    const isEnforced = this.#disks.isMeasured ? hasQuota : isLeftToQuota;
+    return isEnforced ? roomBytes : Math.min(roomBytes, disk.limitBytes - disk.usedBytes);
   }
 
   /** Zero while inodes are scarce and the files have not been counted. */
@@ -260,8 +263,18 @@ export class DiskGuard {
       !isMeasured || lacksFiles || -space.roomBytes > Math.min(shares.excessBytes, space.reserveBytes / 4);
     const all = isForAll ? this.round : undefined;
     const pause = all === undefined ? this.#pauseFor(space) : undefined;
-    this.brakes =
-      isMeasured || pause ? { all, pause, owners: isMeasured ? this.#owners.inForce : [] } : undefined;
+    const owners = isMeasured ? this.#owners.inForce : [];
+    const isBraking = all !== undefined || pause !== undefined || owners.length > 0;
+    const roomBytes = isBraking ? this.#roomPerNode(space) : undefined;
+    this.brakes = isMeasured || isBraking ? { all, pause, owners, roomBytes } : undefined;
+  }
+
+  /** Rounded down in coarse steps, as each change is sent to all nodes. */
+  #roomPerNode({ roomBytes }: PoolSpace): number | undefined {
+    if (!Number.isFinite(roomBytes)) return undefined;
+    const bytes = Math.max(1, roomBytes / Math.max(1, this.#busyNodes().length));
+    const step = 2 ** Math.floor(Math.log2(bytes)) / 8;
+    return Math.floor(bytes / step) * step;
   }
 
   /** Needed while the pool has lost more than the DRVM had left, and no measurement has shown who took it. */

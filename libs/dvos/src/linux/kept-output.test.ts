@@ -45,6 +45,26 @@ test('a detached run keeps all its output through a change of the primary, and a
   expect(site.parts.table.ended()).toHaveLength(1_001);
   expect((await readAll(site.parts.table.known(task.pid).log)).equals(output)).toBe(true);
   expect((await readAll(await storedLog(site.folder, task.pid))).equals(output)).toBe(true);
+
+  // So does the short output of the run that has left the table, which still counts for its person.
+  await site.open();
+  const { table } = site.parts;
+  const { pid } = later.find((each) => !table.find(each.pid));
+  expect(String(await readAll(await table.logOf(pid)))).toBe('x');
+  expect((await table.keptOutputs()).filter(({ uid }) => uid === task.uid)).toHaveLength(1_002);
+  await table.deleteOutput(pid);
+  expect(await table.keptOutputs()).toHaveLength(1_001);
+  expect(await readAll(await storedLog(site.folder, pid))).toHaveLength(0);
+});
+
+test('output from a backup replaces that of an earlier attempt, and no later task gets its pid', async () => {
+  const put = (offset, text) =>
+    site.primary.methods['process.importOutput']({ pid: 40, offset }, { body: Buffer.from(text) });
+  for (const [offset, text] of Object.entries({ 0: 'a', 1: 'bc' })) await put(Number(offset), text);
+  for (const [offset, text] of Object.entries({ 0: 'ab', 2: 'cd' })) await put(Number(offset), text);
+  await site.open();
+  expect(String(await readAll(await site.parts.table.logOf(40)))).toBe('abcd');
+  expect((await site.start(0)).pid).toBe(41);
 });
 
 test('at the disk limit the writer is held until output is deleted, and nothing is dropped', async () => {

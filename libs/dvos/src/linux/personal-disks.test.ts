@@ -67,7 +67,7 @@ test('a pool’s quota grows for the others while one person has filled it', asy
 
 test('the stored output of runs counts for its person and for the DRVM', async () => {
   const { files, disks, measure } = await primary([0, 0]);
-  const listOutput = () => [{ owner: disks.ownerOf(ana.uid), bytes: 1000 * MIB }];
+  const listOutput = async () => [{ owner: disks.ownerOf(ana.uid), bytes: 1000 * MIB }];
   files.usage.attach({ listDeleted: async () => [], listOutput, limits: disks });
   await measure();
   expect(files.disk.usedBytes).toBe(1000 * MIB);

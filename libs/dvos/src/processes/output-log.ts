@@ -48,6 +48,17 @@ export async function storedLog(path: string, pid: number): Promise<OutputLog> {
   );
 }
 
+/** Durably, as standard output. */
+export function storeSegment(
+  state: StateFolder,
+  pid: number,
+  offset: number,
+  bytes: Uint8Array,
+): Promise<void> {
+  const path = join(folderOf(state), segmentName(pid, offset));
+  return state.guard(() => replaceFile(state, path, encodeRecord('plain', 'stdout', [bytes])));
+}
+
 export class OutputLog {
   /** Nothing is dropped, and what the pool refuses stays pending until it is stored. */
   isWhole = false;

@@ -9,6 +9,7 @@ import { BackupCatalog } from '../repository/backup-catalog.js';
 import { BackupExecutor } from '../steps/backup-executor.js';
 import { EnvironmentBackups } from '../steps/environment-backups.js';
 import { ImageBackups } from '../steps/image-backups.js';
+import { RunBackups } from '../steps/run-backups.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupScheduler } from './backup-scheduler.js';
 import { BackupsController } from './backups.controller.js';
@@ -29,6 +30,7 @@ import { SnapshotsService } from './snapshots.service.js';
     EnvironmentBackups,
     ImageBackups,
     RestoreAsNew,
+    RunBackups,
     SnapshotsService,
   ],
   exports: [BackupCatalog, BackupsService, BackupRepositoryService, SnapshotsService],

@@ -21,6 +21,7 @@ import { BackupCatalog } from '../repository/backup-catalog.js';
 import { readerOf, readFiles } from '../repository/incremental/read-files.js';
 import type { Restic } from '../repository/restic.js';
 import { Manifest } from '../repository/stored-backup.js';
+import { readOwnRunFiles, readRunFiles } from '../repository/stored-runs.js';
 import { batchesOf, toTar } from '../repository/tar.js';
 import { deletionNoticeOf } from './deletion-mailer.js';
 import { finalBackupRepository } from './final-backup.repository.js';
@@ -90,13 +91,15 @@ export class FinalBackupsService {
     return [...told].find(([{ id }]) => id === userId)?.[1] ?? [];
   }
 
-  /** @returns a tar.gz archive of the files that the actor may have. The stream fails if the backup is not intact. */
+  /** @returns a tar.gz archive of the files and runs that the actor may have. The stream fails if the backup is not intact. */
   async download(actor: Actor, id: string): Promise<{ name: string; stream: Readable }> {
     const [backup] = isId(id) ? await this.#within(actor, { id }) : [];
     if (!backup)
       throw new DrvsError('NotFound', msg`there is no backup ${id.slice(0, 64)}`, {
         hint: 'See `drvs backup deleted`.',
       });
+    const userId = administersDrvms(actor) ? actor.userId : await this.database.as(actor, personOf);
+    const manages = administersDrvms(actor) || backup.ownerIds.includes(userId!);
     const stop = new AbortController();
     const restic = await this.#repositoryOf(backup, stop.signal);
     await this.audit.record(actor, 'backup.download', `backup/${id}`, backup.tenantId, { drvm: backup.drvm });
@@ -114,10 +117,18 @@ export class FinalBackupsService {
       stop.abort();
       batches.destroy();
     });
-    readOffer(restic, backup, take).then(
-      () => batches.end(),
-      (error: Error) => stream.destroy(error),
-    );
+    const manifest = Manifest.parse(backup.manifest);
+    // With the site's accounts, a manager cannot read the output of others either.
+    const readRuns = (): Promise<void> =>
+      manages && manifest.drvm?.request.accounts !== 'site'
+        ? readRunFiles(restic, manifest, take)
+        : readOwnRunFiles(restic, manifest, userId, take);
+    readOffer(restic, backup, take)
+      .then(readRuns)
+      .then(
+        () => batches.end(),
+        (error: Error) => stream.destroy(error),
+      );
     return { name: `${backup.drvm}.tar.gz`, stream };
   }
 

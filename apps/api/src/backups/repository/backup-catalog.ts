@@ -23,6 +23,7 @@ import {
   type StoredImage,
 } from './stored-backup.js';
 import { readImage, unusedImages } from './stored-image.js';
+import { readRunFiles } from './stored-runs.js';
 
 const LOCK_POLL_MS = 200;
 /** So that a run over many DRVMs with one image reads it once. */
@@ -227,6 +228,7 @@ export class BackupCatalog {
         },
         onProgress,
       );
+      await readRunFiles(restic, manifest, () => {});
       if (copy && image !== 'skip') await this.verifyImage(restic, copy, image === 'recent');
     };
     await this.#requireIntact(restic, manifest, readAll);
@@ -333,9 +335,7 @@ export class BackupCatalog {
     const loose = snapshots.flatMap((snapshot) => {
       const id = backupIdOf(snapshot);
       if (id === undefined || isManifest(snapshot)) return [];
-      return manifests.get(id)?.some((each) => snapshot.id.startsWith(each.snapshot))
-        ? []
-        : [{ id, snapshot }];
+      return manifests.get(id)?.some((each) => isDataOf(each, snapshot.id)) ? [] : [{ id, snapshot }];
     });
     const failed = await this.database.unrestricted.operation.findMany({
       where: { id: { in: loose.map(({ id }) => id) }, state: { in: ['failed', 'compensated', 'cancelled'] } },

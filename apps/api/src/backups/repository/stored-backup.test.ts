@@ -20,6 +20,7 @@ import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { Restic } from './restic.js';
 import { manifestsIn, mayHideNewer, writeBackup } from './stored-backup.js';
 import { unusedImages } from './stored-image.js';
+import { readOwnRunFiles, writeRuns } from './stored-runs.js';
 import { fromTar, toTar } from './tar.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'drvs-archive-'));
@@ -40,6 +41,37 @@ const batchOf = ({ body = Buffer.alloc(0), ...entry }) => ({
 });
 const packed = (batches) => buffer(toTar(Readable.from(batches)));
 const unpacked = (bytes: Buffer) => Array.fromAsync(fromTar(Readable.from([bytes])));
+
+describe('The runs of a backup', () => {
+  it('reach a person without those of others', async () => {
+    let archive: Buffer;
+    const restic = {
+      async store(_name, _tags, chunks) {
+        archive = await buffer(chunks);
+        return 'abcdef01';
+      },
+      read: (_snapshot, _name, use) => use(Readable.from([archive])),
+    };
+    async function* runs() {
+      for (const [number, personId] of ['ana', 'beto', null].entries()) {
+        const [startedAt, text] = [new Date(0), Buffer.from(`of ${personId}`)];
+        const end = { endedAt: null, state: 'lost', exitCode: null, signal: null, reason: null };
+        const run = { number, pid: 1, command: 'x', startedBy: 'x', personId, startedAt, ...end };
+        yield {
+          run: { ...run, outputBytes: text.length, isInPool: true },
+          size: text.length,
+          output: [text],
+        };
+      }
+    }
+    const manifest = { runs: await writeRuns(restic, { id: 'id', drvm: null }, runs()) };
+    const paths = [];
+    await readOwnRunFiles(restic, manifest, 'ana', ({ pieces }) =>
+      paths.push(...pieces.map(({ entry }) => entry.path)),
+    );
+    expect(paths).toEqual(['0.json', '0.txt', '2.json', '2.txt'].map((name) => `drvs-runs/${name}`));
+  });
+});
 
 describe('The ACLs of a backup', () => {
   const acl = 'user::rwx,user:2001:r-x,group::---,mask::r-x,other::---';

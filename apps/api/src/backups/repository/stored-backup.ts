@@ -49,7 +49,7 @@ const Volume = z.object({
 export type Volume = z.infer<typeof Volume>;
 
 export const Manifest = z.object({
-  /** 2 with `incremental`, which releases up to 0.4 cannot read. 3 with `holeBytes`, which 0.5 cannot. */
+  /** 2 with `incremental`, which releases up to 0.4 cannot read. 3 with `holeBytes` or `runs`, which 0.5 cannot. */
   format: z.literal([1, 2, 3]),
   id: z.uuid(),
   clusterId: z.uuid(),
@@ -77,6 +77,8 @@ export const Manifest = z.object({
       checksWriters: z.boolean().optional(),
     })
     .optional(),
+  /** The run history, in the backup before a deletion (stored-runs.ts). */
+  runs: z.object({ snapshot: SnapshotId, files: z.int().min(0), bytes: z.int().min(0) }).optional(),
   /** Null for the control plane. */
   drvm: z
     .object({
@@ -108,7 +110,10 @@ export const Manifest = z.object({
 export type Manifest = z.infer<typeof Manifest>;
 
 /** What is known of a backup before it is written. */
-export type About = Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'keptUntil' | 'replacedBy' | 'drvm'>;
+export type About = Pick<
+  Manifest,
+  'id' | 'clusterId' | 'isScheduled' | 'keptUntil' | 'replacedBy' | 'runs' | 'drvm'
+>;
 
 export const volumesOf = ({ incremental }: Manifest): Volume[] => incremental?.volumes ?? [];
 
@@ -134,7 +139,7 @@ export async function writeBackup(
   const tags = backupTags(about);
   const count = { files: 0, bytes: 0 };
   const snapshot = await restic.store(ARCHIVE, tags, toTar(counted(batches, totals, onProgress, count)));
-  return writeManifest(restic, { format: 1, ...about, ...count, createdAt, snapshot });
+  return writeManifest(restic, { format: about.runs ? 3 : 1, ...about, ...count, createdAt, snapshot });
 }
 
 export async function writeManifest(restic: Restic, manifest: Manifest): Promise<Manifest> {
@@ -188,7 +193,7 @@ export function mayHideNewer(
 
 /** Whether a restore of the backup reads this snapshot. */
 export const isDataOf = (manifest: Manifest, id: string): boolean =>
-  [manifest, manifest.drvm?.image, ...volumesOf(manifest)].some(
+  [manifest, manifest.runs, manifest.drvm?.image, ...volumesOf(manifest)].some(
     (part) => part && id.startsWith(part.snapshot),
   );
 

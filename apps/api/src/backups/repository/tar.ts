@@ -1,4 +1,5 @@
 /** Between archive batches and POSIX tar, so that `restic dump | tar x` recovers files without DRVS. */
+import { isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 import {
@@ -17,6 +18,8 @@ const MODE_IS_GIVEN = 0o100000;
 const MIN_CHUNK_BYTES = 64 * 1024;
 /** The keywords that `tar --acls` reads. */
 const [ACL, DEFAULT_ACL] = ['SCHILY.acl.access', 'SCHILY.acl.default'];
+/** `tar --xattrs` reads the first keyword, whose value tar-stream can only write as text. bsdtar also reads the second, in Base64. */
+const XATTR = { text: 'SCHILY.xattr.', binary: 'LIBARCHIVE.xattr.' };
 /** A tar that does not know these keywords extracts a sparse file's map and data below this folder. */
 const SPARSE = { name: 'GNU.sparse.name', size: 'GNU.sparse.realsize', folder: 'GNUSparseFile.0' };
 
@@ -129,6 +132,7 @@ function headerOf({
   modifiedNanos,
   acl,
   defaultAcl,
+  attributes = {},
 }: ArchiveEntry): Partial<Header> & { name: string } {
   const nanos = String((modifiedMs % 1_000) * 1_000_000 + modifiedNanos).padStart(9, '0');
   return {
@@ -144,6 +148,7 @@ function headerOf({
       mtime: `${Math.floor(modifiedMs / 1_000)}.${nanos}`,
       ...(acl && { [ACL]: acl }),
       ...(defaultAcl && { [DEFAULT_ACL]: defaultAcl }),
+      ...Object.fromEntries(Object.entries(attributes).map(keywordOf)),
       ...(sparseSize !== undefined && {
         'GNU.sparse.major': 1,
         'GNU.sparse.minor': 0,
@@ -152,6 +157,20 @@ function headerOf({
       }),
     },
   };
+}
+
+function keywordOf([name, base64]: [string, string]): [string, string] {
+  const value = Buffer.from(base64, 'base64');
+  const isText = isUtf8(value) && !name.includes('%');
+  return isText ? [XATTR.text + name, value.toString()] : [XATTR.binary + name, base64];
+}
+
+function attributesIn(pax: Record<string, string>): [string, string][] {
+  return Object.entries(pax).flatMap(([key, value]): [string, string][] => {
+    if (key.startsWith(XATTR.binary)) return [[key.slice(XATTR.binary.length), value]];
+    if (!key.startsWith(XATTR.text)) return [];
+    return [[key.slice(XATTR.text.length), Buffer.from(value).toString('base64')]];
+  });
 }
 
 function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntry {
@@ -165,6 +184,7 @@ function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntr
     [SPARSE.size]: sparseSize,
   } = (pax ?? {}) as Record<string, string>;
   const [seconds = Number.NaN, nanos = 0] = mtime.split('.').map(Number);
+  const attributes = attributesIn((pax ?? {}) as Record<string, string>);
   return ArchiveEntry.parse({
     path: path.slice('./'.length),
     kind: type,
@@ -178,5 +198,6 @@ function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntr
     modifiedNanos: nanos % 1_000_000,
     ...(acl && { acl }),
     ...(defaultAcl && { defaultAcl }),
+    ...(attributes.length > 0 && { attributes: Object.fromEntries(attributes) }),
   });
 }

@@ -32,6 +32,7 @@ import { finishRestore, loadBackup } from './drvm-restore.js';
 import { EnvironmentBackups } from './environment-backups.js';
 import { ImageBackups } from './image-backups.js';
 import { backUpChanges, stoppedDuringBackup } from './incremental-backup.js';
+import { RunBackups } from './run-backups.js';
 import type { StoreDrvm } from './undo-backup.js';
 
 /** Executes the steps of backups, verifications, restores and prunes. */
@@ -46,6 +47,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     private readonly catalog: BackupCatalog,
     private readonly images: ImageBackups,
     private readonly environments: EnvironmentBackups,
+    private readonly runs: RunBackups,
     private readonly settings: SettingsService,
     private readonly secrets: SecretBox,
     @Inject(CONFIG) private readonly config: Config,
@@ -72,7 +74,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       'backup-store': () => this.#store(step),
       'backup-verify': () => this.#verify(step),
       'backup-load': () =>
-        loadBackup(step, this.catalog, this.images, (...args) => this.#storeDrvm(step, ...args)),
+        loadBackup(step, this.catalog, this.images, this.runs, (...args) => this.#storeDrvm(step, ...args)),
       'backup-finish': () => finishRestore(step),
       'backup-prune': () => this.#prune(step),
     };
@@ -152,7 +154,9 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       image,
       environment: await this.environments.describe(drvm.tenantId, drvm.environment),
     };
-    const whole = { ...about, drvm: definition };
+    const whole: About = { ...about, drvm: definition };
+    if (step.work.finalFor !== undefined)
+      whole.runs = await this.runs.store(await step.primary(), drvm.dvos, restic, whole);
     const manifest =
       capabilitiesOf(drvm.dvos).slurmJobs && (await backUpChanges(step, this.catalog, restic, whole, warn));
     if (manifest) await this.catalog.add([manifest]);

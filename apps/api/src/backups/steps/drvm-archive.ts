@@ -86,12 +86,12 @@ export async function exportFiles<T>(
   }
 }
 
-/** Replaces all files with those that `produce` writes, if it succeeds. */
+/** Replaces all files with those that `produce` writes, if it succeeds. @returns warnings */
 export async function importFiles(
   { agent, drvmId, signal }: Primary,
   manifest: Manifest,
   produce: (write: (batch: ArchiveBatch) => Promise<unknown>, takesQueue: boolean) => Promise<void>,
-): Promise<void> {
+): Promise<string[]> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
   const { result } = await agent.callContainer(
@@ -109,5 +109,11 @@ export async function importFiles(
   }, result.takesQueue === true);
   signal.throwIfAborted();
   // Not cancellable: the caller must learn whether the files were replaced.
-  await agent.callContainer(drvmId, 'archive.commitImport', { session }, { timeoutMs: CALL_TIMEOUT_MS });
+  const committed = await agent.callContainer(
+    drvmId,
+    'archive.commitImport',
+    { session },
+    { timeoutMs: CALL_TIMEOUT_MS },
+  );
+  return committed.result.warnings ?? [];
 }

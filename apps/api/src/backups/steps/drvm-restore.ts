@@ -10,6 +10,7 @@ import { importFiles } from './drvm-archive.js';
 import type { ImageBackups } from './image-backups.js';
 import { restoreQueue } from './queue-restore.js';
 import { requireAllNodes, requireFit, requireRoom } from './restore-checks.js';
+import type { RunBackups } from './run-backups.js';
 import { probeStorage, type StorageProbe } from './storage-probe.js';
 import { keepPresentFiles, type StoreDrvm, type UndoBackup } from './undo-backup.js';
 
@@ -30,6 +31,7 @@ export async function loadBackup(
   step: BackupStep,
   catalog: BackupCatalog,
   images: ImageBackups,
+  runs: RunBackups,
   store: StoreDrvm,
 ): Promise<StepOutcome> {
   const restic = await catalog.open(step.signal);
@@ -61,14 +63,21 @@ export async function loadBackup(
   const onProgress = step.progress(isNew ? 0 : 0.5, 0.9);
   const primary = await step.primary();
   let warnings: string[] = [];
-  await importFiles(primary, manifest, async (write, takesQueue) => {
+  const ofFiles = await importFiles(primary, manifest, async (write, takesQueue) => {
     await readFiles(restic, manifest, write, onProgress);
     // After the files, which bring the accounts of the jobs' owners.
     warnings = await restoreQueue(primary, restic, manifest, { isNew, takesQueue });
   });
+  // An existing DRVM keeps its own history.
+  if (isNew) await runs.restore(primary, restic, manifest);
   await step.updateDrvm({ awaitsRestore: false, suspendedAt: null });
   return {
-    output: { isRestored: true, image, undo: kept?.undo, warnings: [...(kept?.warnings ?? []), ...warnings] },
+    output: {
+      isRestored: true,
+      image,
+      undo: kept?.undo,
+      warnings: [...(kept?.warnings ?? []), ...ofFiles, ...warnings],
+    },
   };
 }
 

@@ -5,7 +5,6 @@ import { AgentsModule } from '../agent-channel/agents.module.js';
 import { DrvmsModule } from '../lifecycle/drvms.module.js';
 import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
-import { PoolFiles } from '../state/pool-files.js';
 import { Activity } from './activity.js';
 import { AttachmentController } from './attachment.controller.js';
 import { AttachmentService } from './attachment.service.js';
@@ -18,15 +17,7 @@ import { ProcessesService } from './processes.service.js';
 @Module({
   imports: [AgentsModule, LinksModule, DrvmsModule, DrvmStateModule, OperationsModule, RunsModule],
   controllers: [ProcessesController, AttachmentController],
-  providers: [
-    Activity,
-    AttachmentService,
-    BlockRoutes,
-    FormerUsers,
-    PoolFiles,
-    PrimaryService,
-    ProcessesService,
-  ],
-  exports: [PoolFiles, PrimaryService, ProcessesService],
+  providers: [Activity, AttachmentService, BlockRoutes, FormerUsers, PrimaryService, ProcessesService],
+  exports: [DrvmStateModule, PrimaryService, ProcessesService],
 })
 export class ProcessesModule {}

@@ -1,5 +1,5 @@
 import { type ExitStatus, RUN_TAIL_BYTES, type RunView } from '@drvs/contracts';
-import type { Run } from '../../gen/client.js';
+import type { Prisma, Run } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
 /** Of one DRVM. */
@@ -38,6 +38,16 @@ export const runRepository = {
     if (known?.isRepeated) return null;
     if (known?.isPidReused) await runRepository.abandon(tx, { drvmId, pid });
     return tx.run.create({ data: { ...run, number: (known?.last ?? 0) + 1, checkAt: nextCheck() } });
+  },
+
+  /** A final record from a backup, unless it is there already. @param tail its output, if the pool does not have it */
+  async restore(tx: Transaction, run: Prisma.RunCreateManyInput, tail: Uint8Array): Promise<void> {
+    const { count } = await tx.run.createMany({
+      data: { ...run, keptBytes: tail.length },
+      skipDuplicates: true,
+    });
+    if (count > 0 && tail.length > 0)
+      await tx.$executeRaw`INSERT INTO run_output VALUES (${run.drvmId}::uuid, ${run.number}, ${tail})`;
   },
 
   /** Newest first. */
@@ -127,7 +137,7 @@ export const runRepository = {
 
   /**
    * Enforces the limits of one DRVM on its final records. The newest stay, up to half of each limit. Of the rest, the person
-   * who holds the most loses their oldest first. A run stays while the pool has more of its output than the history could hold.
+   * who holds the most loses their oldest first. A run stays while the pool has its output.
    * Rows that others are changing are left to the next time.
    */
   async prune(tx: Transaction, drvmId: string): Promise<void> {
@@ -142,10 +152,10 @@ export const runRepository = {
         SELECT number, row_number() OVER (ORDER BY own_runs, number DESC) AS place,
           sum(kept_bytes) OVER (ORDER BY own_bytes, number DESC) AS bytes FROM held
       ), excess AS (
-        SELECT r.drvm_id, r.number, place > ${MAX_DRVM_RUNS} AND r.stored_bytes <= ${RUN_TAIL_BYTES} AS is_surplus
+        SELECT r.drvm_id, r.number, place > ${MAX_DRVM_RUNS} AND r.stored_bytes = 0 AS is_surplus
         FROM run r JOIN ranked USING (number)
         WHERE r.drvm_id = ${drvmId}::uuid
-          AND ((place > ${MAX_DRVM_RUNS} AND r.stored_bytes <= ${RUN_TAIL_BYTES}) OR (bytes > ${MAX_DRVM_KEPT_BYTES} AND r.kept_bytes > 0))
+          AND ((place > ${MAX_DRVM_RUNS} AND r.stored_bytes = 0) OR (bytes > ${MAX_DRVM_KEPT_BYTES} AND r.kept_bytes > 0))
         FOR UPDATE OF r SKIP LOCKED
       ), emptied AS (
         UPDATE run SET kept_bytes = 0 WHERE (drvm_id, number, false) IN (SELECT * FROM excess)

@@ -1,15 +1,14 @@
 import { Module } from '@nestjs/common';
-import { LinksModule } from '../../cluster/agents/links.module.js';
-import { PoolFiles } from '../state/pool-files.js';
+import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { RunRecorder } from './run-recorder.js';
 import { RunsController } from './runs.controller.js';
 import { RunsService } from './runs.service.js';
 import { StoredOutput } from './stored-output.js';
 
 @Module({
-  imports: [LinksModule],
+  imports: [DrvmStateModule],
   controllers: [RunsController],
-  providers: [PoolFiles, RunRecorder, RunsService, StoredOutput],
+  providers: [RunRecorder, RunsService, StoredOutput],
   exports: [RunRecorder, RunsService],
 })
 export class RunsModule {}

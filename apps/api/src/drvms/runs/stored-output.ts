@@ -57,23 +57,7 @@ export class StoredOutput {
     const params = { pid, offset };
     const { result, body } = isUp(drvm)
       ? await this.links.callContainer(primarySliceOf(drvm).node, drvm.id, READ, params)
-      : await this.#readOffline(drvm, params);
+      : await this.poolFiles.call(drvm, READ, params);
     return { offset: ContainerMethods[READ].result.parse(result).offset, bytes: body };
-  }
-
-  async #readOffline(drvm: DrvmRow, params: object): Promise<{ result: unknown; body: Uint8Array }> {
-    let cause: unknown;
-    for await (const node of this.poolFiles.nodesOf(drvm)) {
-      try {
-        const agent = await this.links.reach(node.id, node.name);
-        return await agent.call('pool.callFiles', { drvmId: drvm.id, dvos: drvm.dvos, method: READ, params });
-      } catch (error) {
-        cause = error;
-      }
-    }
-    throw new DrvsError('StateConflict', msg`no node that reaches the files of ${drvm.name} is up`, {
-      hint: msg`Start it first: drvs drvm start ${drvm.name}`,
-      cause,
-    });
   }
 }

@@ -8,13 +8,14 @@ import { drvmRepository } from './drvm.repository.js';
 import { DrvmConditions } from './drvm-conditions.js';
 import { loseSlices } from './lost-slices.js';
 import { MemoryRequests } from './memory-requests.js';
+import { PoolFiles } from './pool-files.js';
 import { SpecPush } from './spec-push.js';
 
 /** Keeps the recorded state of DRVMs up to date, also when the layers below change it. */
 @Module({
   imports: [LinksModule, NodesModule, OperationsModule],
-  providers: [DrvmConditions, MemoryRequests, SpecPush],
-  exports: [LinksModule, DrvmConditions, MemoryRequests, SpecPush],
+  providers: [DrvmConditions, MemoryRequests, PoolFiles, SpecPush],
+  exports: [LinksModule, DrvmConditions, MemoryRequests, PoolFiles, SpecPush],
 })
 export class DrvmStateModule {
   constructor(conditions: DrvmConditions, operations: OperationHandlers, nodes: NodesService) {

@@ -7,6 +7,7 @@ import {
   HomeConversion,
   hasOfflineFiles,
   hasTag,
+  type Localizable,
   msg,
   NODE_DOWN_AFTER_MS,
   type RpcCallOptions,
@@ -32,6 +33,8 @@ export type FileCall = <M extends ContainerMethod>(
   params: ContainerParams<M>,
   options?: RpcCallOptions,
 ) => Promise<Reply<ContainerResult<M>>>;
+
+type NodeCall = (method: string, params: object, options?: RpcCallOptions) => Promise<Reply<unknown>>;
 
 /** Reaches the files of a DRVM in a storage pool through an agent, with no container and no quota. */
 @Injectable()
@@ -61,40 +64,52 @@ export class PoolFiles {
     return null;
   }
 
+  /** A call that changes nothing, and that needs no rights of a person. @throws DrvsError when no node reaches the files */
+  call(drvm: DrvmRow, method: ContainerMethod, params: object): Promise<Reply<unknown>> {
+    const hint = msg`Start it first: drvs drvm start ${drvm.name}`;
+    return this.#onFirstNode(drvm, hint, (call) => call(method, params));
+  }
+
   /** @returns the call that converts the DRVM's files for personal accounts. @throws DrvsError when no node reaches them */
-  async conversionOf(drvm: DrvmRow, heir: Heir | undefined): Promise<() => Promise<unknown>> {
-    const { id: drvmId, dvos, name, linuxNumber: number } = drvm;
+  conversionOf(drvm: DrvmRow, heir: Heir | undefined): Promise<() => Promise<unknown>> {
+    const { id: drvmId, dvos, linuxNumber: number } = drvm;
+    return this.#onFirstNode(drvm, msg`Start and stop the DRVM, and try again.`, async (call, nodeName) => {
+      await call('file.stat', { path: capabilitiesOf(dvos).filesRoot });
+      const convert = (): Promise<unknown> =>
+        call(HomeConversion.method, { number, mayRefuse: true, heir }, { timeoutMs: CONVERSION_TIMEOUT_MS });
+      return () =>
+        this.changing(drvmId, convert).catch((error: unknown) => {
+          if (DrvsError.from(error).code !== 'NotFound') throw error;
+          throw new DrvsError(
+            'StateConflict',
+            msg`${nodeName} runs a release that cannot convert it safely`,
+            {
+              hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+              details: { reason: HomeConversion.undone },
+            },
+          );
+        });
+    });
+  }
+
+  /** Tries `work` on one node after another. @throws the last failure, or an error with `hint` if no node is up */
+  async #onFirstNode<T>(
+    drvm: DrvmRow,
+    hint: Localizable,
+    work: (call: NodeCall, nodeName: string) => Promise<T>,
+  ): Promise<T> {
+    const { id: drvmId, dvos, name } = drvm;
     let failure: unknown = new DrvsError(
       'StateConflict',
       msg`no node that reaches the files of ${name} is up`,
-      {
-        hint: 'Start and stop the DRVM, and try again.',
-      },
+      { hint },
     );
     for await (const node of this.nodesOf(drvm)) {
       try {
         const agent = await this.links.reach(node.id, node.name);
-        const call = (method: string, params: object, options?: RpcCallOptions): Promise<unknown> =>
+        const call: NodeCall = (method, params, options) =>
           agent.call('pool.callFiles', { drvmId, dvos, method, params }, options);
-        await call('file.stat', { path: capabilitiesOf(dvos).filesRoot });
-        const convert = (): Promise<unknown> =>
-          call(
-            HomeConversion.method,
-            { number, mayRefuse: true, heir },
-            { timeoutMs: CONVERSION_TIMEOUT_MS },
-          );
-        return () =>
-          this.changing(drvmId, convert).catch((error: unknown) => {
-            if (DrvsError.from(error).code !== 'NotFound') throw error;
-            throw new DrvsError(
-              'StateConflict',
-              msg`${node.name} runs a release that cannot convert it safely`,
-              {
-                hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
-                details: { reason: HomeConversion.undone },
-              },
-            );
-          });
+        return await work(call, node.name);
       } catch (error) {
         failure = error;
       }

@@ -1,4 +1,3 @@
-import { RUN_TAIL_BYTES } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../database/database.js';
 import { unconfirmedRestore } from '../database/restore-detection.js';
@@ -62,7 +61,7 @@ export class RetentionService extends RecurringService {
     await unrestricted.event.deleteMany({ where: { at: older(KEPT_DAYS.events) } });
     const runs = before(KEPT_DAYS.runs);
     await unrestricted.$executeRaw`DELETE FROM run WHERE state <> 'running' AND coalesce(ended_at, started_at) < ${runs}
-      AND stored_bytes <= ${RUN_TAIL_BYTES}`;
+      AND stored_bytes = 0`;
     await unrestricted.energyHour.deleteMany({ where: { hour: older(KEPT_DAYS.energy) } });
     await unrestricted.energyShare.deleteMany({ where: { hour: older(KEPT_DAYS.energy) } });
     await unrestricted.demandHour.deleteMany({ where: { hour: older(KEPT_DAYS.demand) } });

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { DrvsError, ENVIRONMENTS_FOLDER, type EnvironmentSpec, msg } from '@drvs/contracts';
 import { INSTALLER_UID } from '../images/host-users.js';
 import { runOnPool, unlessHung } from '../pool/pool-command.js';
+import { REQUIRE_SPARE } from '../pool/pool-reserve.js';
 
 /** For work on all files of a version. */
 const TREE_TIMEOUT_MS = 30 * 60_000;
@@ -44,6 +45,11 @@ export class EnvironmentStore {
 
   async draftBytes(version: string): Promise<number> {
     return Number.parseInt(await this.#run(MEASURE, version), 10) || 0;
+  }
+
+  /** @throws DrvsError unless that many bytes fit outside the pool's reserve */
+  async requireSpare(bytes = 0): Promise<void> {
+    await this.#run(`${REQUIRE_SPARE}require_spare "$1" "$2"`, String(bytes));
   }
 
   async publish(version: string): Promise<void> {

@@ -45,6 +45,7 @@ export interface Progress {
 interface Work {
   installation: Installation;
   sandbox: Sandbox;
+  store: EnvironmentStore;
   progress: Progress;
   signal: AbortSignal;
 }
@@ -54,6 +55,8 @@ const MAX_OUTPUT_CHARACTERS = 16 * 2 ** 20;
 const KEPT_LINES = 300;
 /** Measuring reads every folder of the draft. */
 const MEASURE_EVERY_MS = 20_000;
+/** An installer writes less than the smallest reserve of a pool in this time. */
+const SPARE_EVERY_MS = 250;
 
 export async function install(
   installation: Installation,
@@ -70,8 +73,8 @@ export async function install(
     withinLimit(installation, await store.draftBytes(version));
     nextMeasure = new Deadline(MEASURE_EVERY_MS);
   };
-  const found = await watched(outer, check, async (signal) => {
-    const work = { installation, sandbox, progress, signal };
+  const build = async (signal: AbortSignal): Promise<Omit<EnvironmentFacts, 'sizeBytes'>> => {
+    const work = { installation, sandbox, store, progress, signal };
     const prefix = environmentPrefix(version);
     const ofConda = await installWithMicromamba(work);
     const { failure } = await run(work, [`${prefix}/bin/python`, '-I', '-c', COMPILE_BYTECODE]);
@@ -80,7 +83,11 @@ export async function install(
     const variables = readVariables(await outputOf(work, activationCommand(version)));
     await outputOf(work, ['chmod', '-R', 'a+rX,go-w,ug-s', prefix]);
     return { packages, variables };
-  });
+  };
+  // Watched apart, as a measurement of the draft can take long.
+  const requireSpare = (): Promise<void> => store.requireSpare();
+  const found = await watched(outer, requireSpare, (signal) => watched(signal, check, build), SPARE_EVERY_MS);
+  await requireSpare();
   const sizeBytes = withinLimit(installation, await store.draftBytes(version));
   outer.throwIfAborted();
   await store.publish(version);
@@ -101,6 +108,7 @@ async function installWithMicromamba(work: Work): Promise<string[]> {
   const { packages, downloadBytes } = await solve(work, asked);
   const mib = Math.ceil(withinLimit(installation, downloadBytes) / 2 ** 20);
   await progress.log(`| ${packages.length} packages, ${mib} MiB to download`);
+  await work.store.requireSpare(downloadBytes);
   const command = createCommand(installation, packages, '--always-copy');
   const { process: child, done } = startInSandbox(sandbox, command, signal);
   for await (const line of linesOf(child.stdout!.setEncoding('utf8')))

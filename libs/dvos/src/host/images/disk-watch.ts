@@ -23,12 +23,13 @@ export async function watched<T>(
   outer: AbortSignal,
   check: () => Promise<void>,
   work: (signal: AbortSignal) => Promise<T>,
+  everyMs = CHECK_EVERY_MS,
 ): Promise<T> {
   const stop = new AbortController();
   const signal = AbortSignal.any([outer, stop.signal]);
   const watching = (async () => {
     for (;;) {
-      await sleep(CHECK_EVERY_MS, undefined, { signal });
+      await sleep(everyMs, undefined, { signal });
       await check();
     }
   })().catch((error: unknown) => stop.abort(error));

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { poll } from '@drvs/drvmm-core/async';
 import { expect, test } from '@jest/globals';
@@ -55,3 +56,36 @@ test('a process that is spared as `rm` is stopped when its task writes on, but o
     rmSync(folder, { recursive: true, maxRetries: 5 });
   }
 }, 30_000);
+
+test.each([
+  ['is ended when the pool has no room for it', 2_000, 64, 'SIGKILL'],
+  ['completes while the pool has room', 150, 1_000, 0],
+])(
+  'a write that SIGSTOP cannot interrupt %s',
+  async (_name, sizeMiB, roomMiB, end) => {
+    const folder = mkdtempSync('/var/tmp/drvs-brake-');
+    const script = `fs.readSync(0, Buffer.alloc(1)); fs.writeSync(fs.openSync('file', 'w'), Buffer.alloc(${sizeMiB} * 2 ** 20))`;
+    const child = spawn(process.execPath, ['-e', script], { cwd: folder });
+    const writtenMiB = () => (statSync(`${folder}/file`, { throwIfNoEntry: false })?.size ?? 0) / 2 ** 20;
+    const task = { wasStarted: true, group: { pids: () => [child.pid] } } as never;
+    const brake = new DiskBrake(() => [task]);
+    const exit = once(child, 'exit');
+    const hold = (): boolean => {
+      brake.set(0);
+      brake.setRoom(roomMiB * 2 ** 20);
+      return child.signalCode !== null || writtenMiB() === sizeMiB;
+    };
+    try {
+      hold();
+      child.stdin.write('\n');
+      await poll(hold, { timeoutMs: 50_000, intervalMs: 10 });
+      brake.set(undefined);
+      const [code, signal] = await exit;
+      expect([signal ?? code, writtenMiB() < sizeMiB]).toEqual([end, end === 'SIGKILL']);
+    } finally {
+      child.kill('SIGKILL');
+      rmSync(folder, { recursive: true, maxRetries: 5 });
+    }
+  },
+  60_000,
+);

@@ -1,6 +1,7 @@
 /** Stops the processes that go on writing while their DRVM or their person is over a disk limit. */
 
-import { readlinkSync } from 'node:fs';
+import { readdirSync, readlinkSync } from 'node:fs';
+import { valueOr } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { readText } from '../../host/sysfs.js';
 import { writeNotice } from './stop-notice.js';
@@ -17,6 +18,9 @@ const ALLOWANCE_BYTES = 8 * 1_048_576;
  * One fast writer counts once, however much it has written before it was stopped.
  */
 const STRIKES = { bytes: 32 * 1_048_576, max: 4 };
+/** SIGSTOP waits for the end of a `write`, which may have 2 GiB. A process that writes this much after it is in such a call. */
+const LONG_WRITE_BYTES = 32 * 1_048_576;
+const KILL_NOTICE = 'drvs: the process was killed, because its write would have filled the storage pool';
 /** From this round on, shells and `rm` are stopped too. A new login still gets a shell. */
 const LAST_ROUND = 2;
 /** The init and the login server, which run from a copy (native/main.c). They carry the sessions in which people delete files. */
@@ -26,6 +30,8 @@ const OWN_PROGRAM = /^(\/dev\/shm\/#|\/\.drvs\/bin\/)/;
 interface Tally {
   /** By host pid, at the last poll. */
   counters: Map<number, number>;
+  /** By host pid, what a process has written since it was last seen to be stopped. */
+  overruns: Map<number, number>;
   /** Since the last strike. */
   bytes: number;
   strikes: number;
@@ -39,6 +45,9 @@ export class DiskBrake {
   #tallies = new WeakMap<Task, Tally>();
   /** What the tasks may still write together before any is stopped. */
   #graceBytes = 0;
+  /** What stopped processes may still add to the pool. */
+  #roomBytes = Number.POSITIVE_INFINITY;
+  #isOverrun = false;
   #round = 0;
   #notice: string | undefined;
   #until = new Deadline(0);
@@ -51,6 +60,11 @@ export class DiskBrake {
     this.#notice = notice;
     if (round === undefined) this.#release();
     else this.#hold(round, graceBytes);
+  }
+
+  /** While stopped processes write, the primary's reading of the pool is older than this brake's own count. */
+  setRoom(bytes = Number.POSITIVE_INFINITY): void {
+    this.#roomBytes = this.#isOverrun ? Math.min(this.#roomBytes, bytes) : bytes;
   }
 
   #hold(round: number, graceBytes: number): void {
@@ -89,7 +103,7 @@ export class DiskBrake {
 
   #stopWatching(): void {
     clearTimeout(this.#timer);
-    [this.#timer, this.#written] = [undefined, undefined];
+    [this.#timer, this.#written, this.#isOverrun] = [undefined, undefined, false];
   }
 
   #pollAfter(delayMs: number): void {
@@ -103,10 +117,13 @@ export class DiskBrake {
     const isWriter = ([pid, bytes]: [number, number]): boolean =>
       bytes - (this.#written!.get(pid) ?? 0) > ALLOWANCE_BYTES;
     let isBusy = false;
+    this.#isOverrun = false;
     for (const task of this.#startedTasks()) {
       const tally = this.#tallies.get(task) ?? tallyOf(new Map());
       this.#tallies.set(task, tally);
+      const before = tally.counters;
       const bytes = this.#advance(task, tally);
+      this.#endLongWrites(task, tally, before);
       isBusy ||= bytes > ALLOWANCE_BYTES / 8;
       this.#graceBytes -= bytes;
       if (this.#graceBytes > 0) continue;
@@ -114,7 +131,7 @@ export class DiskBrake {
       if (isStruckOut(tally, bytes)) this.#stop(task, task.group.pids(), false);
       else this.#stop(task, writers, true);
     }
-    this.#pollAfter(isBusy ? POLL_MS.busy : POLL_MS.quiet);
+    this.#pollAfter(isBusy || this.#isOverrun ? POLL_MS.busy : POLL_MS.quiet);
   }
 
   /** @returns what the task has written since the last poll, without the last writes of stopped processes */
@@ -127,6 +144,26 @@ export class DiskBrake {
     // Its parent has inherited the count of a process that has ended.
     for (const [pid, count] of before) if (!now.has(pid)) bytes -= count;
     return Math.max(0, bytes);
+  }
+
+  /** Only SIGKILL interrupts a write. It is sent when the DRVM has no more room in the pool, and the write goes on. */
+  #endLongWrites(task: Task, { counters, overruns }: Tally, before: Tally['counters']): void {
+    for (const pid of this.#braked.get(task) ?? []) {
+      const bytes = (counters.get(pid) ?? 0) - (before.get(pid) ?? Number.POSITIVE_INFINITY);
+      if (bytes <= 0 && !overruns.has(pid)) continue;
+      this.#roomBytes -= Math.max(0, bytes);
+      overruns.set(pid, (overruns.get(pid) ?? 0) + Math.max(0, bytes));
+      if (!counters.has(pid) || isStopped(pid)) overruns.delete(pid);
+      else this.#isOverrun = true;
+      if (this.#roomBytes > 0 || (overruns.get(pid) ?? 0) < LONG_WRITE_BYTES) continue;
+      overruns.delete(pid);
+      writeNotice(pid, KILL_NOTICE);
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch {
+        // It has exited meanwhile.
+      }
+    }
   }
 
   #startedTasks(): Task[] {
@@ -149,7 +186,12 @@ export class DiskBrake {
   }
 }
 
-const tallyOf = (counters: Map<number, number>): Tally => ({ counters, bytes: 0, strikes: 0 });
+const tallyOf = (counters: Map<number, number>): Tally => ({
+  counters,
+  overruns: new Map(),
+  bytes: 0,
+  strikes: 0,
+});
 
 const countersOf = ({ group }: Task): Map<number, number> =>
   new Map(group.pids().map((pid) => [pid, writtenBytesOf(pid)]));
@@ -164,6 +206,12 @@ function isStruckOut(tally: Tally, bytes: number): boolean {
 /** With that of the children that it has reaped, so a loop of short writers counts too. */
 const writtenBytesOf = (pid: number): number =>
   Number(/^write_bytes: (\d+)/m.exec(readText(`/proc/${pid}/io`) ?? '')?.[1] ?? 0);
+
+/** Its other threads stop at once, while one of them still writes. */
+const isStopped = (pid: number): boolean =>
+  valueOr(() => readdirSync(`/proc/${pid}/task`), []).every((thread) =>
+    /\) [TtZX] [^)]*$/.test(readText(`/proc/${pid}/task/${thread}/stat`) ?? ') X '),
+  );
 
 function isNeededToDelete(pid: number): boolean {
   const [, name, fields = ''] = /\((.*)\) (.*)/s.exec(readText(`/proc/${pid}/stat`) ?? '') ?? [];

@@ -14,7 +14,7 @@ export class SliceBrakes {
     this.#all = new DiskBrake(tasks);
   }
 
-  set({ all, pause, owners }: DiskBrakes): void {
+  set({ all, pause, owners, roomBytes }: DiskBrakes): void {
     const orders = new Map(owners.map((order) => [order.owner, order]));
     for (const [owner, brake] of this.#ofOwners) {
       if (orders.has(owner)) continue;
@@ -31,6 +31,7 @@ export class SliceBrakes {
         this.#ofOwners.set(owner, new DiskBrake(() => this.#tasksOf(owner)));
       this.#ofOwners.get(owner)?.set(round, notice);
     }
+    for (const brake of [this.#all, ...this.#ofOwners.values()]) brake.setRoom(roomBytes);
   }
 
   hasStopped(task: Task): boolean {

@@ -4,7 +4,7 @@ import { BETO, GROUP, PersonalDrvm, TEAM } from '../../../../../test/support/per
 import { describeAsRoot, describeWith } from '../../../../../test/support/requirements.js';
 
 describeAsRoot('A restore', () => {
-  describeWith('acl')('keeps ACLs and groups', () => {
+  describeWith('acl')('keeps ACLs, extended attributes and groups', () => {
     test.each([
       ['personal', BETO.uid, [GROUP, GROUP]],
       ['site', 61_001, [TEAM, 1_000]],
@@ -14,7 +14,8 @@ describeAsRoot('A restore', () => {
         using lab = new PersonalDrvm({ hasSiteAccounts: accounts === 'site' }).layOut();
         const crowd = Array.from({ length: 300 }, (_, index) => `u:${uid + index}:r`);
         lab.asRoot(`cd shared; umask 077; mkdir d; touch d/plain marks many; chown -R ${uid}:${gid} *; chgrp ${otherGid} many
-          setfacl -m u:${uid + 1}:rw marks; setfacl -m g:${gid}:rx,d:u:${uid}:rwx d; setfacl -m ${crowd} many`);
+          setfacl -m u:${uid + 1}:rw marks; setfacl -m g:${gid}:rx,d:u:${uid}:rwx d; setfacl -m ${crowd} many
+          setfattr -n user.origin -v lab marks d`);
         const before = lab.describe('shared');
         const session = randomUUID();
         const call = (method, params = {}, body?) =>

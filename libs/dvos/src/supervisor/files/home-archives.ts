@@ -9,6 +9,7 @@ import type { ArchiveMethods, Reply } from '../../driver/methods.js';
 import { poolReserveOf } from '../../host/pool/pool-reserve.js';
 import { ChangeFilter } from './change-filter.js';
 import { Directory, unless } from './directory.js';
+import type { FileCalls } from './file-calls.js';
 import { fileError } from './file-errors.js';
 import { HomeExport } from './home-export.js';
 import { HomeImport, requireWithinDisk } from './home-import.js';
@@ -35,12 +36,16 @@ export class HomeArchives {
   #import: { session: string; tree: HomeImport } | null = null;
   readonly #discards = new SerialQueue();
 
-  /** @param probePath gives the program that finds the holes of a file */
+  /**
+   * @param probePath gives the program that finds the holes of a file
+   * @param attributeCalls gives what reads and writes extended attributes
+   */
   constructor(
     private readonly home: HomeFolder,
     private readonly access: PoolAccess,
     private readonly usage: HomeUsage,
     private readonly probePath: () => Promise<string>,
+    private readonly attributeCalls: () => Promise<FileCalls | undefined>,
   ) {}
 
   readonly methods: ArchiveMethods = {
@@ -50,8 +55,9 @@ export class HomeArchives {
       const filter =
         changesFrom && (await this.#withImports((imports) => ChangeFilter.begin(changesFrom, imports)));
       const openSparse = takesSparse ? sparseOpener(this.access.shell, this.probePath) : undefined;
+      const tree = new HomeExport(this.home, await this.attributeCalls(), filter, openSparse);
       const idle = setTimeout(() => this.#endExport(), IDLE_MS).unref();
-      this.#export = { session, tree: new HomeExport(this.home, filter, openSparse), sequence: 0, idle };
+      this.#export = { session, tree, sequence: 0, idle };
       return {
         files: 0,
         bytes: this.usage.usedBytes,
@@ -77,12 +83,13 @@ export class HomeArchives {
       await this.recover();
       await Promise.all([this.#discards.settled(), this.usage.measure()]);
       const countsHoles = await this.#countsHoles();
+      const calls = await this.attributeCalls();
       const staging = await this.#withImports(async (imports) => {
         await imports.createDirectory(session);
         return imports.enter(session, 'write');
       });
       await this.access.require('the restore cannot begin', INHERIT_FLAGS, this.home.folder, session);
-      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home, countsHoles) };
+      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home, countsHoles, calls) };
       return { takesHoles: true };
     },
     'archive.write': async ({ session, pieces }, { body }) => {
@@ -90,7 +97,7 @@ export class HomeArchives {
       return {};
     },
     'archive.commitImport': async ({ session }) => {
-      await this.#importing(session, (tree) => tree.finish());
+      const warnings = await this.#importing(session, (tree) => tree.finish());
       this.#endImport();
       await this.access.require(
         'the restored files could not be stored',
@@ -100,7 +107,7 @@ export class HomeArchives {
       await this.#withImports((imports) => commitStaged(imports, session));
       await this.recover();
       void this.usage.measure();
-      return {};
+      return warnings.length > 0 ? { warnings } : {};
     },
   };
 
@@ -141,11 +148,11 @@ export class HomeArchives {
     }
   }
 
-  async #importing(session: string, work: (tree: HomeImport) => Promise<void>): Promise<void> {
+  async #importing<T>(session: string, work: (tree: HomeImport) => Promise<T>): Promise<T> {
     const current = this.#import;
     if (current?.session !== session) throw restarted('restore');
     try {
-      await this.access.run('files', () => work(current.tree));
+      return await this.access.run('files', () => work(current.tree));
     } catch (error) {
       if (this.#import === current) {
         this.#endImport();

@@ -12,16 +12,19 @@ import {
   type ExportedBatch,
   type KnownFiles,
   MAX_ARCHIVE_PATH_LENGTH,
+  MAX_ATTRIBUTES_LENGTH,
   MAX_OPEN_LINKS,
   msg,
   TASK_UID,
   textLengthOf,
 } from '@drvs/contracts';
 import { mapAcls, readAcls } from './archive-acls.js';
+import { readAttributes } from './archive-attributes.js';
 import { archiveGidOf, archiveUidOf, type Owners } from './archive-owners.js';
 import { BatchReader, type OpenedFile } from './batch-reader.js';
 import type { ChangeFilter } from './change-filter.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
+import type { FileCalls } from './file-calls.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { HOME, type HomeFolder } from './lookup.js';
 import type { OpenSparse } from './sparse-file.js';
@@ -62,6 +65,7 @@ export class HomeExport {
    */
   constructor(
     home: HomeFolder,
+    private readonly attributeCalls?: FileCalls,
     private readonly filter?: ChangeFilter,
     private readonly openSparse?: OpenSparse,
   ) {
@@ -115,7 +119,11 @@ export class HomeExport {
   }
 
   async *#directory(directory: Directory, path: string): Walk {
-    if (!this.filter?.wasSent(path)) yield whole(await this.#entryWithAcls(path, directory.inode));
+    if (!this.filter?.wasSent(path)) {
+      const entry = await this.#entryWithAcls(path, directory.inode);
+      await this.#addAttributes(entry, directory.inode);
+      yield whole(entry);
+    }
     if (`/${path}` === capabilitiesOf('linux').uploadFolder) return;
     const unfinished = this.filter?.unfinishedIn(path);
     if (unfinished !== undefined) yield* this.#continueIn(directory, unfinished, `${path}/${unfinished}`);
@@ -182,7 +190,9 @@ export class HomeExport {
   }
 
   async #small(filter: ChangeFilter, path: string, { stats, bytes, fd }: OpenedFile): Promise<WholeFile> {
-    const entry = await this.#entryWithAcls(path, { stats, path: `/proc/self/fd/${fd}` });
+    const inode = { stats, path: `/proc/self/fd/${fd}` };
+    const entry = await this.#entryWithAcls(path, inode);
+    await this.#addAttributes(entry, inode);
     return { piece: { entry, offset: 0, bytes, ...this.#versionOf(filter, path, stats) }, stats };
   }
 
@@ -215,6 +225,7 @@ export class HomeExport {
     const link = this.#asLink(entry, inode.stats);
     if (link) return yield link;
     await using file = await inode.open('read');
+    await this.#addAttributes(entry, inode);
     // An NFS client has asked the server only now, so its earlier size may have been out of date.
     const stats = this.filter?.isNfs ? await file.stat({ bigint: true }) : inode.stats;
     if (stats !== inode.stats) Object.assign(entry, this.#entryOf(path, stats));
@@ -254,6 +265,13 @@ export class HomeExport {
         (gid) => archiveGidOf(owners, gid),
       ),
     };
+  }
+
+  async #addAttributes(entry: ArchiveEntry, inode: Pick<Inode, 'path'>): Promise<void> {
+    const attributes = this.attributeCalls && (await readAttributes(this.attributeCalls, inode));
+    if (!attributes) return;
+    if (JSON.stringify(attributes).length <= MAX_ATTRIBUTES_LENGTH) entry.attributes = attributes;
+    else this.#warn(entry.path, 'has extended attributes that are too large, and they were left out');
   }
 
   #inodeOf({ dev, ino, nlink, size, mtimeNs }: BigIntStats): ArchivePiece['inode'] {

@@ -3,8 +3,10 @@
 import { type FileHandle, link } from 'node:fs/promises';
 import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg } from '@drvs/contracts';
 import { mapAcls, writeAcls } from './archive-acls.js';
+import { writeAttributes } from './archive-attributes.js';
 import { type Owners, restoredGidOf, restoredUidOf } from './archive-owners.js';
 import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
+import type { FileCalls } from './file-calls.js';
 import type { HomeUsage } from './home-usage.js';
 import { HOME } from './lookup.js';
 
@@ -21,6 +23,7 @@ export class HomeImport {
   #file: { handle: FileHandle; entry: ArchiveEntry; name: string; offset: number } | null = null;
   #bytes = 0;
   #hasHome = false;
+  #withoutAttributes = 0;
 
   /** @param countsHoles the DRVM's limit applies to the length of its files */
   constructor(
@@ -28,6 +31,7 @@ export class HomeImport {
     private readonly usage: HomeUsage,
     private readonly owners: Owners,
     private readonly countsHoles: boolean,
+    private readonly attributeCalls: FileCalls | undefined,
   ) {
     this.#stack = new DirectoryStack(staging);
   }
@@ -48,10 +52,13 @@ export class HomeImport {
     }
   }
 
-  /** @throws DrvsError when the archive is incomplete */
-  async finish(): Promise<void> {
+  /** @returns warnings. @throws DrvsError when the archive is incomplete */
+  async finish(): Promise<string[]> {
     if (this.#file !== null || !this.#hasHome) throw malformed(this.#file?.entry ?? { path: HOME });
     await this.#leaveTo([]);
+    return this.#withoutAttributes > 0
+      ? [`files whose extended attributes the storage pool cannot hold: ${this.#withoutAttributes}`]
+      : [];
   }
 
   async close(): Promise<void> {
@@ -127,6 +134,12 @@ export class HomeImport {
     const { top } = this.#stack;
     const userOf = (id: number): number => restoredUidOf(this.owners, id);
     const groupOf = (id: number): number => restoredGidOf(this.owners, id);
+    // First, as the mode may forbid it.
+    if (entry.attributes && entry.kind !== 'symlink') {
+      await using inode = await top.hold(name);
+      if (!this.attributeCalls || !(await writeAttributes(this.attributeCalls, inode, entry.attributes)))
+        this.#withoutAttributes++;
+    }
     if (firstUid !== undefined) await top.setOwner(name, userOf(uid), groupOf(gid));
     await top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
     if (!calls || entry.kind === 'symlink' || !(entry.acl || entry.defaultAcl)) return;

@@ -31,7 +31,7 @@ const [folder, number, siteView] = [process.argv[2]!, Number(process.argv[3]), p
 const [firstUid, gid] = [hostUidOf({ number }, 0), hostUidOf({ number }, TASK_UID)];
 const hasSiteAccounts = Boolean(siteView);
 const protectsLinks = readText('/proc/sys/fs/protected_symlinks')?.trim() !== '0';
-const calls = new FileCalls(process.argv[5]!, () => process.exit(1));
+const calls = FileCalls.spawn(process.argv[5]!, () => process.exit(1));
 let limitGiB = 0;
 const access = new PoolAccess(folder, () => process.exit(1));
 const usage = new HomeUsage(access, folder, () => limitGiB);
@@ -40,6 +40,7 @@ const archives = new HomeArchives(
   access,
   usage,
   async () => join(dirname(process.argv[5]!), 'drvs-backup-probe'),
+  async () => calls,
 );
 const peer = peerOver(process);
 

@@ -13,6 +13,8 @@ const MEASURE_EVERY_MS = 20_000;
 const MEASURING_SHARE = 1 / 20;
 /** A measurement that takes less is repeated for each list of the accounts, which waits this long for it. */
 const QUICK_MS = 1_000;
+/** A quota does not cover the output of runs. With more of it than this, the limit is measured too. */
+const MAX_OUTPUT_BESIDE_QUOTA = 16 * MIB;
 
 /**
  * Prints the mode, the bytes and, once half of the pool's inodes are used, the number of files.
@@ -44,12 +46,12 @@ export interface PersonalLimits {
 interface UsageSources {
   listDeleted(): Promise<DeletedFile[]>;
   /** The stored output of runs, which is outside `/home`. An owner is a host uid. */
-  listOutput?(): { owner?: number; bytes: number }[];
+  listOutput?(): Promise<{ owner?: number; bytes: number }[]>;
   limits?: PersonalLimits;
 }
 
 export class HomeUsage {
-  /** True when the pool itself stops writes at the limit. */
+  /** True when the pool itself stops writes to `/home` at the limit. */
   hasQuota = false;
   usedBytes = 0;
   /** Undefined unless they were counted. */
@@ -80,11 +82,16 @@ export class HomeUsage {
     return Math.max(this.limitGiB() * GIB, MIB);
   }
 
+  /** Whether the pool's quota is enough to keep the DRVM within its limit. */
+  get isLeftToQuota(): boolean {
+    return this.hasQuota && this.#outputBytes <= MAX_OUTPUT_BESIDE_QUOTA;
+  }
+
   get trouble(): string | null {
     if (!this.#isWatching || this.usedBytes < this.limitBytes) return null;
     const causes = this.#limits?.causes.join(', ');
     if (causes) return `${this.#describe()}: uploads and new tasks are refused for ${causes}`;
-    return `${this.#describe()}: ${this.hasQuota && !this.#limits ? 'writes fail' : 'uploads and new tasks are refused'}`;
+    return `${this.#describe()}: ${this.isLeftToQuota && !this.#limits ? 'writes fail' : 'uploads and new tasks are refused'}`;
   }
 
   /** Undefined until it has been measured. */
@@ -142,11 +149,12 @@ export class HomeUsage {
   }
 
   /** Counts bytes that the account `uid` is about to write. @throws DrvsError InsufficientResources */
-  async reserve(bytes: number, refused: Localizable, uid?: number): Promise<void> {
+  async reserve(bytes: number, refused: Localizable, uid?: number, isOutput = false): Promise<void> {
+    const isCounted = (): boolean => isOutput || !this.isLeftToQuota;
     const fits = (): boolean =>
       this.#limits
         ? uid === undefined || this.#limits.fits(uid, bytes)
-        : this.hasQuota || this.usedBytes + bytes <= this.limitBytes;
+        : !isCounted() || this.usedBytes + bytes <= this.limitBytes;
     // Files may have been removed since. If measuring takes long, the last result decides.
     if (!fits()) await unlessHung(this.access.pool, this.measureAnew()).catch(() => {});
     if (!fits()) {
@@ -157,7 +165,8 @@ export class HomeUsage {
         details: { class: 'diskGiB', usedBytes, limitBytes },
       });
     }
-    if (!this.hasQuota) this.usedBytes += bytes;
+    if (isCounted()) this.usedBytes += bytes;
+    if (isOutput) this.#outputBytes += bytes;
     if (uid !== undefined) this.#limits?.count(uid, bytes);
   }
 
@@ -176,7 +185,8 @@ export class HomeUsage {
     const deleted = (await this.#sources?.listDeleted()) ?? [];
     // A hung pool is reported by its own probe.
     const found = await (this.measureAsRoot?.() ?? this.#measureAsSelf()).catch(() => null);
-    if (found) await this.#record(found, deleted);
+    const outputs = found && (await (this.#sources?.listOutput?.().catch(() => null) ?? []));
+    if (found && outputs) await this.#record(found, deleted, outputs);
     if (!this.#isWatching) return;
     const tookMs = found ? performance.now() - startedMs : 0;
     const delayMs = Math.max(MEASURE_EVERY_MS, tookMs / MEASURING_SHARE);
@@ -197,9 +207,9 @@ export class HomeUsage {
   async #record(
     { usedBytes, files, owners }: HomeMeasurement,
     deleted: readonly DeletedFile[],
+    outputs: readonly { owner?: number; bytes: number }[],
   ): Promise<void> {
     this.deletedBytes = deleted.reduce((sum, { bytes }) => sum + bytes, 0);
-    const outputs = this.#sources?.listOutput?.() ?? [];
     this.#outputBytes = outputs.reduce((sum, { bytes }) => sum + bytes, 0);
     this.usedBytes = usedBytes + this.deletedBytes + this.#outputBytes;
     this.usedFiles = files;

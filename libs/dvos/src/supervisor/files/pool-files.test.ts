@@ -442,3 +442,24 @@ test("a restore is checked beforehand against the DRVM's disk, without holes, an
     failure('InsufficientResources', 'is too full'),
   );
 });
+
+test('files and the output of runs share one limit, also where a quota covers only the files', async () => {
+  const MIB = 2 ** 20;
+  const { folder, home, linux } = new Drvm(1, 100 / 1_024);
+  const files = new PoolFiles({ folder, linux, hasQuota: true });
+  let outputMiB = 0;
+  files.usage.attach({ listDeleted: async () => [], listOutput: async () => [{ bytes: outputMiB * MIB }] });
+  try {
+    fs.writeFileSync(join(home, 'data'), Buffer.alloc(10 * MIB, 1));
+    await files.usage.measureAnew();
+    await files.reserveUpload(200 * MIB);
+    outputMiB = 80;
+    await files.usage.measureAnew();
+    expect(files.isLeftToQuota).toBe(false);
+    await expect(files.reserveUpload(20 * MIB)).rejects.toThrow('with 80 MiB of output');
+    await expect(files.reserveOutput(20 * MIB)).rejects.toThrow('the output does not fit');
+    await files.reserveOutput(4 * MIB);
+  } finally {
+    files.close();
+  }
+});

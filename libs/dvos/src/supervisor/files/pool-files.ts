@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { lstat, readdir, statfs, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import {
   capabilitiesOf,
@@ -22,6 +22,7 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { CallAgent } from '../../driver/container.js';
 import type { ArchiveMethods, FileMethods } from '../../driver/methods.js';
 import { Directory, readAt, systemError, unless } from './directory.js';
+import { FileCalls } from './file-calls.js';
 import { fileError } from './file-errors.js';
 import { HomeArchives } from './home-archives.js';
 import { APPEND, HomeFileMethods, homeFileMethods } from './home-files.js';
@@ -64,6 +65,8 @@ export class PoolFiles {
   readonly #personal: PersonalFiles | undefined;
   readonly #share = new PoolShare();
   #uploadRoom = { bytes: 0, known: new Deadline(0) };
+  /** With the shared account, from the first backup or restore on. */
+  #calls: FileCalls | undefined;
   #linux: LinuxSpec;
   #sweep: NodeJS.Timeout | undefined;
 
@@ -84,7 +87,17 @@ export class PoolFiles {
     this.#usage.hasQuota = hasQuota;
     const probePath = async (): Promise<string> =>
       LinuxServices['home.backupProbe'].result.parse((await agent!('home.backupProbe', {})).result).path;
-    this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage, probePath);
+    const calls = async (): Promise<FileCalls | undefined> => {
+      if (this.#calls?.isClosed === false || !agent) return this.#calls;
+      // An agent of 0.5.0 does not offer these programs.
+      const probe = await probePath().catch((error: unknown) => {
+        if (DrvsError.from(error).code !== 'NotFound') throw error;
+      });
+      if (probe) this.#calls = await FileCalls.through(this.shell, join(dirname(probe), 'drvs-file-calls'));
+      return probe ? this.#calls : undefined;
+    };
+    this.#archives =
+      this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage, probePath, calls);
     this.methods = {
       ...this.methodsAs(undefined),
       ...this.#archives.methods,
@@ -128,6 +141,7 @@ export class PoolFiles {
     clearInterval(this.#sweep);
     this.#usage.close();
     this.#archives.close();
+    this.#calls?.close();
   }
 
   close(): void {
@@ -148,6 +162,12 @@ export class PoolFiles {
     await this.#reserveInPool('the upload', bytes);
   }
 
+  /** Counts bytes that a run is about to print. No quota covers them. @throws DrvsError InsufficientResources */
+  async reserveOutput(bytes: number, uid?: number): Promise<void> {
+    await this.#reserveInPool('the output', bytes);
+    await this.#usage.reserve(bytes, 'the output does not fit', uid, true);
+  }
+
   /** Of /home, as last measured. */
   get disk(): { limitBytes: number; usedBytes: number } {
     return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };
@@ -162,6 +182,10 @@ export class PoolFiles {
 
   get hasQuota(): boolean {
     return this.#usage.hasQuota;
+  }
+
+  get isLeftToQuota(): boolean {
+    return this.#usage.isLeftToQuota;
   }
 
   async poolSpace(): Promise<PoolSpace> {

@@ -49,7 +49,7 @@ test("guests pause when snapshots outgrow the DRVM's disk, or when they have tak
   let now: { usedMiB: number; freeMiB: number };
   const limit = new DiskLimit({
     disk,
-    hasQuota: false,
+    isLeftToQuota: false,
     poolSpace: async () => share.of(poolWith(now.freeMiB), disk.limitBytes, disk.usedBytes),
     usedBytes: async () => Object.assign(disk, { usedBytes: now.usedMiB * MIB }).usedBytes,
   });
@@ -59,7 +59,7 @@ test("guests pause when snapshots outgrow the DRVM's disk, or when they have tak
     return limit.awaited;
   };
   expect(await awaitedAt(1_000, 5_000)).toBeNull();
-  expect(await awaitedAt(1_200, 4_800)).toContain('a snapshot is deleted');
+  expect(await awaitedAt(1_200, 4_800)).toContain('a snapshot or the output of runs is deleted');
   expect(await awaitedAt(100, 5_900)).toBeNull();
   expect(await awaitedAt(100, 100)).toBeNull();
   expect(await awaitedAt(150, 50)).toBe('the storage pool has room');

@@ -5,19 +5,29 @@ import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg
 import { commandOf, reasonOf } from '@drvs/drvmm-core/host';
 import { COMPILE_BYTECODE } from '../../host/environments/bytecode.js';
 import { startChild } from '../../host/images/child.js';
+import { REQUIRE_SPARE } from '../../host/pool/pool-reserve.js';
 import { micromamba } from '../../host/programs.js';
 
 const INSTALL_TIMEOUT_MS = 30 * 60_000;
 /**
  * $1: the folder; $2: a draft beside it; $3: a program for its Python; then the installer's command. Of two nodes' renames one fails.
+ * `outside_reserve` runs a program, and ends it and the script when the pool runs into its reserve.
  * Copies, because hard links would share their files with the node's package cache.
  * The kernel's own programs come first in its PATH, so that `!pip` installs for the notebook's Python.
  */
-const INSTALL = `folder=$1 draft=$2 compile=$3; shift 3; umask 022
+const INSTALL = `${REQUIRE_SPARE}folder=$1 draft=$2 compile=$3; shift 3; umask 022
 [ -d "$folder" ] && exit
 trap 'rm -rf "$draft"' EXIT
-"$@" --always-copy --prefix "$draft" >&2 || exit
-[ ! -x "$draft/bin/python" ] || "$draft/bin/python" -I -c "$compile" >&2
+store=\${folder%/*}; mkdir -p "$store" || exit
+outside_reserve() {
+  require_spare "$store" 0; "$@" &
+  while kill -0 $! 2>/dev/null; do
+    sleep 0.25; (require_spare "$store" 0) || { kill -KILL $!; wait; exit 1; } 2>/dev/null
+  done
+  wait $!
+}
+outside_reserve "$@" --always-copy --prefix "$draft" >&2 || exit
+[ ! -x "$draft/bin/python" ] || outside_reserve "$draft/bin/python" -I -c "$compile" >&2
 kernel=$draft/share/jupyter/kernels/python3/kernel.json
 [ ! -f "$kernel" ] || sed -i '1s|^{|{"env": {"PATH": "${APPLICATIONS_FOLDER}/'"\${folder##*/}"'/bin:\${PATH}"},|' "$kernel"
 chmod -R a+rX,go-w "$draft" && sync -f "$draft" || exit
@@ -55,7 +65,9 @@ async function install(folder: string, name: ApplicationName): Promise<void> {
         'StateConflict',
         msg`the image has no ${argv[0]}, and ${title} could not be fetched: ${reasonOf(error)}`,
         {
-          hint: 'Use an image that has it, or give the nodes micromamba and access to conda-forge.',
+          hint: reasonOf(error).includes('No space left')
+            ? msg`Ask an administrator to check that the pool is writable and has room.`
+            : msg`Use an image that has it, or give the nodes micromamba and access to conda-forge.`,
         },
       );
     },

@@ -20,7 +20,7 @@ function fitted(rows: ProcessRow[], maxCharacters = 512): ProcessRow[] {
 
 export type StoredOutputMethods = Pick<
   OptionalMethods['logins'],
-  'process.readOutput' | 'process.deleteOutput'
+  'process.readOutput' | 'process.importOutput' | 'process.deleteOutput'
 >;
 
 const done = (_: unknown): Record<string, never> => ({});
@@ -58,8 +58,11 @@ export const processMethods = (
     if (!record.keepsOutput) return result;
     return { ...result, storedBytes: Math.max(0, log.keptBytes - (log.end - result.nextOffset)) };
   },
-  'process.readOutput': ({ pid, offset }) => deps.table.known(pid).log.readPiece(offset),
-  'process.deleteOutput': async ({ pid }) => done(await deps.table.find(pid)?.log.clear()),
+  'process.readOutput': async ({ pid, offset }) => (await deps.table.logOf(pid)).readPiece(offset),
+  async 'process.importOutput'({ pid, offset, personId = '' }, { body }) {
+    return done(await deps.table.importOutput(pid, deps.people.table?.ofPerson(personId)?.uid, offset, body));
+  },
+  'process.deleteOutput': async ({ pid }) => done(await deps.table.deleteOutput(pid)),
   'process.acknowledge': (params) => done(deps.streams.acknowledge(params)),
   'process.detach': ({ pid }) => done(deps.streams.detach(pid)),
   'process.input': (params, { body }) => deps.streams.input(params, body),

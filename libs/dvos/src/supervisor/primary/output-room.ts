@@ -24,7 +24,7 @@ interface Allowance {
 export class OutputRoom {
   readonly #allowances = new WeakMap<Task, Allowance>();
 
-  constructor(private readonly deps: Parts<'table' | 'files' | 'uploads' | 'signal' | 'announce'>) {}
+  constructor(private readonly deps: Parts<'table' | 'files' | 'signal' | 'announce'>) {}
 
   /** Call it before the task's `pace`. */
   charge(task: Task, bytes: number): void {
@@ -66,14 +66,8 @@ export class OutputRoom {
   }
 
   /** @returns why there is no room for another step */
-  async #reserve({ uid }: Task): Promise<string | undefined> {
-    const { table, files, uploads } = this.deps;
-    const { limitBytes, usedBytes } = files.disk;
-    const keptBytes = table.withKeptOutput().reduce((sum, { log }) => sum + log.keptBytes, 0);
-    // Uploads leave the limit to a pool's quota or to a guest's disk, and neither covers the output.
-    if (Math.max(keptBytes, files.hasQuota ? usedBytes : 0) + STEP_BYTES > limitBytes)
-      return `the DRVM has reached its disk limit of ${Math.round(limitBytes / MIB)} MiB`;
-    return uploads.reserveUpload(STEP_BYTES, uid).then(
+  #reserve({ uid }: Task): Promise<string | undefined> {
+    return this.deps.files.reserveOutput(STEP_BYTES, uid).then(
       () => undefined,
       (error: unknown) => {
         const { code, message } = DrvsError.from(error);

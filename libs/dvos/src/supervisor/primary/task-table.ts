@@ -8,6 +8,7 @@ import { listSegments, OutputLog } from '../../processes/output-log.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import { readTaskJournal, TaskJournal } from '../state/task-journal.js';
 import { TaskRecord } from '../state/task-record.js';
+import { OutputArchive } from './output-archive.js';
 import { LiveState, Task, type TaskHandlers } from './task.js';
 import { TaskIndex } from './task-index.js';
 import { TaskLoads } from './task-loads.js';
@@ -18,6 +19,8 @@ const SLOTS_OUTSIDE_JOBS = 64;
 const MAX_ENDED_TASKS = 1_000;
 /** Of the ended tasks whose output is not kept whole: that of attached clients and of applications. */
 const MAX_ENDED_OUTPUT_BYTES = 128 * 1_048_576;
+/** What the smallest output takes in the pool. */
+const BLOCK_BYTES = 4_096;
 const SETTLE_RETRY_MS = 1_000;
 /** The consoles share this much earlier output in a handover, which must fit in one message. */
 const HANDED_SCREEN_BYTES = 10 * 1_048_576;
@@ -61,6 +64,9 @@ export class TaskTable {
   readonly #withScreens = new Set<Task>();
   readonly #slots = new Set<number>();
   readonly #journal: TaskJournal;
+  readonly #archive: OutputArchive;
+  /** The tasks that leave the table once the archive has their output. */
+  readonly #archiving = new Map<Task, Promise<void>>();
   #lastPid: number;
 
   constructor(
@@ -69,6 +75,7 @@ export class TaskTable {
     { lastPid, tasks }: Handover,
   ) {
     this.#lastPid = lastPid;
+    this.#archive = new OutputArchive(state);
     this.#journal = new TaskJournal(state, () => ({
       lastPid: this.#lastPid,
       records: this.all().map(({ record }) => record),
@@ -121,9 +128,30 @@ export class TaskTable {
     return this.alive().flatMap(({ record }) => record.temporaryFiles ?? []);
   }
 
-  /** The tasks whose stored output counts toward the disk limit. */
-  withKeptOutput(): Task[] {
-    return this.all().filter(hasKeptOutput);
+  /** The stored output that counts toward the disk limit. */
+  async keptOutputs(): Promise<{ uid?: number; bytes: number }[]> {
+    const archived = (await this.#archive.list()).filter(({ pid }) => !this.find(pid));
+    const own = this.all()
+      .filter(hasKeptOutput)
+      .map(({ uid, log }) => ({ uid, bytes: log.keptBytes }));
+    return [...archived, ...own].map(({ uid, bytes }) => ({ uid, bytes: Math.max(bytes, BLOCK_BYTES) }));
+  }
+
+  /** Also of a run that has left the table. @throws DrvsError NotFound */
+  async logOf(pid: number): Promise<OutputLog> {
+    return this.find(pid)?.log ?? (await this.#archive.logOf(pid)) ?? this.known(pid).log;
+  }
+
+  async deleteOutput(pid: number): Promise<void> {
+    await this.find(pid)?.log.clear();
+    await this.#archive.delete(pid);
+  }
+
+  /** Of a run from a backup. @throws DrvsError StateConflict */
+  importOutput(pid: number, uid: number | undefined, offset: number, bytes: Uint8Array): Promise<void> {
+    if (this.find(pid)) throw new DrvsError('StateConflict', msg`the DRVM already has a process ${pid}`);
+    this.#lastPid = Math.max(this.#lastPid, pid);
+    return this.#archive.import(pid, uid, offset, bytes);
   }
 
   /** For jobs. */
@@ -231,6 +259,7 @@ export class TaskTable {
   /** @throws DrvsError if the table could not be stored */
   async flush(): Promise<void> {
     await Promise.all(this.all().map(({ log }) => log.flush()));
+    await Promise.all(this.#archiving.values());
     await this.#journal.flush();
   }
 
@@ -254,15 +283,30 @@ export class TaskTable {
     );
     // A run with more stays until its output is deleted. The disk limit bounds their number.
     const small = kept.filter(({ log }) => log.keptBytes <= RUN_TAIL_BYTES);
-    for (const task of [small, others].flatMap((tasks) =>
-      surplusOf(MAX_ENDED_TASKS, tasks, ({ uid }) => ({ uid })),
-    )) {
-      this.#ended.delete(task.pid);
-      this.#withScreens.delete(task);
-      this.releaseRequestKey(task);
+    const surplus = (tasks: Task[]): Task[] => surplusOf(MAX_ENDED_TASKS, tasks, ({ uid }) => ({ uid }));
+    for (const task of surplus(small)) this.#moveToArchive(task);
+    for (const task of surplus(others)) {
+      this.#forget(task);
       void task.log.clear();
     }
     const outputOf = ({ uid, log }: Task): Claim => ({ uid, amount: log.keptBytes });
     for (const { log } of surplusOf(MAX_ENDED_OUTPUT_BYTES, others, outputOf)) void log.clear();
+  }
+
+  /** After a failure the task stays, and the next end of a task tries again. */
+  #moveToArchive(task: Task): void {
+    const { pid, uid, log } = task;
+    if (this.#archiving.has(task) || log.storedEnd < log.end) return;
+    const moving = this.#archive
+      .add(pid, uid, log)
+      .then(() => this.#forget(task), logFailure(`archiving the output of task ${pid}`))
+      .finally(() => this.#archiving.delete(task));
+    this.#archiving.set(task, moving);
+  }
+
+  #forget(task: Task): void {
+    this.#ended.delete(task.pid);
+    this.#withScreens.delete(task);
+    this.releaseRequestKey(task);
   }
 }

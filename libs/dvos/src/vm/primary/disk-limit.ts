@@ -1,4 +1,4 @@
-/** Decides when guests pause because their files take too much of the pool. Snapshots let those files outgrow the disks. */
+/** Decides when guests pause because their files take too much of the pool. Snapshots and the output of runs let those files outgrow the disks. */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { PoolFiles } from '../../supervisor/files/pool-files.js';
@@ -18,7 +18,9 @@ export class DiskLimit {
   /** The most that the pool has had free since the last measurement. */
   #freeBytes = Number.POSITIVE_INFINITY;
 
-  constructor(private readonly files: Pick<PoolFiles, 'poolSpace' | 'usedBytes' | 'disk' | 'hasQuota'>) {}
+  constructor(
+    private readonly files: Pick<PoolFiles, 'poolSpace' | 'usedBytes' | 'disk' | 'isLeftToQuota'>,
+  ) {}
 
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     while (!signal.aborted) {
@@ -44,14 +46,15 @@ export class DiskLimit {
   }
 
   async #findAwaited(): Promise<string | null> {
-    if (this.#leftBytes() < 0) return "a snapshot is deleted, or the DRVM's disk is enlarged";
+    if (this.#leftBytes() < 0)
+      return "a snapshot or the output of runs is deleted, or the DRVM's disk is enlarged";
     const { roomBytes, takenBytes } = await this.files.poolSpace();
     return roomBytes < 0 && takenBytes > GROWTH_BYTES ? 'the storage pool has room' : null;
   }
 
   #leftBytes(): number {
-    const { hasQuota, disk } = this.files;
-    return hasQuota
+    const { isLeftToQuota, disk } = this.files;
+    return isLeftToQuota
       ? Number.POSITIVE_INFINITY
       : disk.limitBytes * (1 + MARGIN.share) + MARGIN.bytes - disk.usedBytes;
   }

@@ -83,6 +83,7 @@ export class VmPrimary implements Primary {
       },
     );
     const { parts } = this.system;
+    parts.files.usage.attach({ listDeleted: async () => [], listOutput: () => parts.table.keptOutputs() });
     const { isStorageOnly } = options;
     const guests: Guests = new Guests(
       { ...parts, reconcile: () => reconcile(guests), readerJail: () => this.#diskReader?.jail },

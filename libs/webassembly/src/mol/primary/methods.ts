@@ -12,7 +12,7 @@ export const molMethods = (
   Omit<
     DrvmMethods,
     | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task' | 'account'}.${string}`
-    | `process.${'authorize' | 'readOutput' | 'deleteOutput'}`
+    | `process.${'authorize' | 'readOutput' | 'importOutput' | 'deleteOutput'}`
     | 'pool.usage'
     | 'system.suspend'
   >

@@ -77,7 +77,8 @@ export async function writeChanges(
   }));
   const round = (parent?.incremental?.round ?? 0) + Number(about.isScheduled);
   const incremental = { volumes, round, jobs, readBytes: source.readBytes, checksWriters: true };
-  const format = holeBytes > 0 ? { format: 3 as const, holeBytes } : { format: 2 as const };
+  const format =
+    holeBytes > 0 ? { format: 3 as const, holeBytes } : { format: about.runs ? (3 as const) : (2 as const) };
   return writeManifest(restic, { ...format, ...about, ...totals, createdAt, snapshot, incremental });
 }
 
