@@ -50,7 +50,6 @@ export function commandTests() {
     ['-o logs/%j.out', /\/home\/logs does not exist/],
     ['-D /tmp', /would be lost in \/tmp/],
     ['-d afterok:9999', /there is no job 9999/],
-    ['-d afterok:1', /job 1 has ended, and afterok cannot be met/],
     ['-a 0-100000', /at most 100000 indexes/],
     ['--deadline=noon', /--deadline is not supported/],
     ['-J \x1b[2J', /no line break or control character/],

@@ -23,19 +23,12 @@ export class Dependencies {
     return combine(job.dependency, verdicts);
   }
 
-  /** @throws JobError for a job that is unknown, or has ended in a way that rules the dependency out */
-  requirePossible(dependency: Dependency): void {
-    const problem = (cause: string): JobError => new JobError(`Job dependency problem: ${cause}`);
-    const unknown = dependency.terms.find(
+  /** @throws JobError for a job that is unknown */
+  requireKnown({ terms }: Dependency): void {
+    const unknown = terms.find(
       ({ kind, job }) => kind !== 'singleton' && this.table.select(job).length === 0,
     );
-    if (unknown) throw problem(`there is no job ${unknown.job}`);
-    const verdicts = dependency.terms.map((term) =>
-      ['singleton', 'aftercorr'].includes(term.kind) ? undefined : this.#verdictOf(term),
-    );
-    const failed = dependency.terms[verdicts.indexOf(false)];
-    if (combine(dependency, verdicts) === false)
-      throw problem(`job ${failed!.job} has ended, and ${failed!.kind} cannot be met`);
+    if (unknown) throw new JobError(`Job dependency problem: there is no job ${unknown.job}`);
   }
 
   #verdictOf(term: Term): boolean | undefined {

@@ -201,6 +201,18 @@ test('a job whose afterok dependency has failed never starts', async () => {
   expect(started).toHaveLength(1);
 });
 
+test('a dependency that can no longer be met is accepted, and its job waits or is cancelled', async () => {
+  const first = await submit(1);
+  await reaches(first, 'RUNNING');
+  exit(first, 0);
+  await reaches(first, 'COMPLETED');
+  const after = (job) => ({ dependency: { isAny: false, terms: [{ kind: 'afternotok', job }] } });
+  const waiting = await submit(1, {}, after('1'));
+  await reaches(await submit(1, { endsOnFailedDependency: true }, after('1')), 'CANCELLED');
+  await until(() => primary.scheduling.reasonOf(waiting) === 'DependencyNeverSatisfied');
+  await expect(submit(1, {}, after('99'))).rejects.toThrow('there is no job 99');
+});
+
 test('a cancelled job is COMPLETING until its task has ended', async () => {
   const job = await submit(1);
   await reaches(job, 'RUNNING');

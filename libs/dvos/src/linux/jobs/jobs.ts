@@ -106,7 +106,7 @@ export class Jobs {
     const { table, deps } = this;
     const owner = deps.people.accountOf(submission.user);
     await this.admit(request);
-    if (fields.dependency) new Dependencies(table).requirePossible(fields.dependency);
+    if (fields.dependency) new Dependencies(table).requireKnown(fields.dependency);
     const isCorresponding = fields.dependency?.terms.some(({ kind }) => kind === 'aftercorr') === true;
     const count = fields.indexes?.length ?? 1;
     const records = isCorresponding ? count : 1;

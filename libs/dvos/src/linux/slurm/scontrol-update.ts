@@ -191,7 +191,7 @@ function changeOf({ jobs: { table } }: SlurmDeps, settings: Options, name: strin
     return { notBefore: parsed(settings, name, () => parseInstant(text, Date.now(), true)) };
   if (name === 'dependency' && !text.includes('aftercorr')) {
     const dependency = text ? parseDependency(text) : undefined;
-    if (dependency) new Dependencies(table).requirePossible(dependency);
+    if (dependency) new Dependencies(table).requireKnown(dependency);
     return { dependency };
   }
   if (name !== 'arraytaskthrottle')
