@@ -13,6 +13,8 @@ export interface NodeAmounts {
 export interface PlaceRequest extends JobRequest {
   /** By node, the scratch space that the job's person may still take. */
   scratchLeftMiB?: Readonly<Record<string, number>>;
+  /** Each part of an exclusive job also gets the GPUs that it has not asked for. */
+  takesAllGpus?: boolean;
   /** A saved job continues with exactly these parts, on their former nodes if they fit there. */
   savedParts?: readonly JobPart[];
 }
@@ -71,7 +73,7 @@ export function placeJob(request: PlaceRequest, rooms: readonly Room[]): JobPart
   return place(request, copyOf(usable), true) ?? place(request, copyOf(usable), false);
 }
 
-function place(request: JobRequest, rooms: Room[], isEven: boolean): JobPart[] | null {
+function place(request: PlaceRequest, rooms: Room[], isEven: boolean): JobPart[] | null {
   const { minParts, maxParts, maxRanksPerPart = request.ranks, nodes = [] } = request;
   const parts: JobPart[] = [];
   const used = new Set<Room>();
@@ -128,15 +130,16 @@ function ranksIn(room: Room, request: JobRequest): number {
   return Math.floor(Math.min(cpus / cpusPerRank, gpusPerRank ? room.gpus / gpusPerRank : cpus));
 }
 
-function partOf(request: JobRequest, room: Room, ranks: number): JobPart {
+function partOf(request: PlaceRequest, room: Room, ranks: number): JobPart {
   const { memoryMiB, memoryPerCpuMiB, gpus = 0, gpusPerRank } = request;
-  const cpus = ranks * request.cpusPerRank;
+  const cpus = request.isExclusive ? room.cpus : ranks * request.cpusPerRank;
   return {
     node: room.node,
     ranks,
-    cpus: request.isExclusive ? room.cpus : cpus,
-    memoryMiB: memoryMiB ?? (memoryPerCpuMiB ? memoryPerCpuMiB * cpus : room.memoryMiB),
-    gpus: gpusPerRank ? gpusPerRank * ranks : gpus,
+    cpus,
+    memoryMiB:
+      memoryMiB ?? Math.min(room.memoryMiB, memoryPerCpuMiB ? memoryPerCpuMiB * cpus : room.memoryMiB),
+    gpus: request.takesAllGpus ? room.gpus : gpusPerRank ? gpusPerRank * ranks : gpus,
     scratchMiB: request.scratchMiB,
   };
 }

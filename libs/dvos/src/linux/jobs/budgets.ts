@@ -11,7 +11,7 @@ export const usageNameOf = ({ account = '' }: Submission): string =>
   account.toLowerCase().slice(0, MAX_PROJECT_NAME_LENGTH).toWellFormed();
 
 /** Undefined also if the project was removed since the submission. */
-const projectOf = (deps: SpecDeps, { account, hasProject }: Submission): Project | undefined =>
+export const projectOf = (deps: SpecDeps, { account, hasProject }: Submission): Project | undefined =>
   hasProject ? projectsOf(deps).find(({ name }) => name === account) : undefined;
 
 const isChargeOf = (project: Project, { name, since }: ProjectCharge): boolean =>

@@ -82,6 +82,11 @@ const Step = z.object({
   /** The part of each rank, if the user has laid them out. */
   layout: z.array(z.int()).optional(),
   cpusPerRank: z.int(),
+  /** By part: the CPUs for which each rank sizes its threads, if it may use more than `cpusPerRank`. */
+  threads: z.array(z.int()).optional(),
+  /** By part: the numbers of its own GPUs. Without this, it sees all of the job's. */
+  gpus: z.array(z.array(z.int())).optional(),
+  gpusPerRank: z.int().optional(),
   isOverlapping: z.boolean(),
   isMpi: z.boolean(),
   startedAt: z.number(),

@@ -1,6 +1,7 @@
 /** Decides in one pass where each waiting job could run. One that could run nowhere gets neither room nor licenses. */
 import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
 import { isOfFormerUser } from '../../supervisor/people/former-users.js';
+import { projectOf } from './budgets.js';
 import { type CapacityDeps, type JobSlice, jobSlices, misfitOf, nodeNamesOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { isDisplaced, type Job, leftMsOf, type Submission } from './job-record.js';
@@ -51,7 +52,9 @@ export class Prospects {
     if (job.run) return this.#decide(job, submission);
     if (!keys.has(request)) keys.set(request, JSON.stringify([user, request]));
     // Only with a GPU does the time limit rule nodes out.
-    const key = keys.get(request)! + (request.gpus || request.gpusPerRank ? job.limitSeconds : '');
+    const takesAllGpus = this.#takesAllGpus(job, submission);
+    const hasGpus = request.gpus || request.gpusPerRank || takesAllGpus;
+    const key = keys.get(request)! + (hasGpus ? `${job.limitSeconds} ${takesAllGpus}` : '');
     if (!this.#known.has(key)) this.#known.set(key, this.#decide(job, submission));
     return this.#known.get(key)!;
   }
@@ -70,7 +73,11 @@ export class Prospects {
     const { scratch } = deps.jobs;
     const asked = this.#requestOf(job, submission);
     if (asked.scratchMiB) void scratch.refresh();
-    const due = nodesDueBefore(deps.peers.all(), asked, leftMsOf(job), Date.now());
+    const getsGpus = ({ nodeName }: { nodeName: string }): boolean =>
+      asked.takesAllGpus
+        ? nodes.some(({ node, gpus }) => node === nodeName && gpus > 0)
+        : Boolean(asked.gpus || asked.gpusPerRank);
+    const due = nodesDueBefore(deps.peers.all().filter(getsGpus), leftMsOf(job), Date.now());
     const allowed = {
       ...without(asked, due),
       scratchLeftMiB: scratch.isShared(asked) ? scratch.leftMiB(user) : undefined,
@@ -86,9 +93,22 @@ export class Prospects {
       : { obstacle: { reason: 'Resources', lacksResources: true } };
   }
 
-  #requestOf(job: Job, { request }: Submission): PlaceRequest {
+  /** Where GPUs are rationed, a job gets only those that it asks for. One that is to be saved can have none. */
+  #takesAllGpus(job: Job, submission: Submission): boolean {
+    return (
+      submission.request.isExclusive === true &&
+      !job.run &&
+      !submission.isSavedAtLimit &&
+      this.deps.spec().linux?.queue?.maxGpus === undefined &&
+      projectOf(this.deps, submission)?.gpuHours === undefined
+    );
+  }
+
+  #requestOf(job: Job, submission: Submission): PlaceRequest {
+    const { request } = submission;
     return {
       ...request,
+      takesAllGpus: this.#takesAllGpus(job, submission),
       // A drain takes a node out of the DRVM, and moves a job off the nodes that it has asked for.
       nodes: isDisplaced(job)
         ? undefined

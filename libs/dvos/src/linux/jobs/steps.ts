@@ -1,4 +1,4 @@
-/** The steps of a job. `srun` starts their processes itself; the primary shares out the job's CPUs, and passes signals. */
+/** The steps of a job. `srun` starts their processes itself; the primary shares out the job's CPUs and GPUs, and passes signals. */
 import { SIGKILL, SIGTERM } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
 import { elapsedMsOf, type Job, type Step } from './job-record.js';
@@ -9,6 +9,11 @@ const STEP_KILL_WAIT_MS = 30_000;
 export interface StepRequest {
   ranks: number;
   cpusPerRank: number;
+  /** It has not limited itself to `cpusPerRank`. */
+  usesAllCpus: boolean;
+  /** With neither, it shares all of the job's GPUs. */
+  gpusPerPart?: number;
+  gpusPerRank?: number;
   /** The positions of the job's parts that it may use. */
   candidates: readonly number[];
   minParts: number;
@@ -21,20 +26,60 @@ export interface StepRequest {
 export const runningSteps = ({ run }: Job): Step[] =>
   run?.steps.filter(({ number, exit }) => number !== undefined && !exit) ?? [];
 
-/** By part. */
-export function freeCpusOf(job: Job): number[] {
-  const steps = runningSteps(job).filter(({ isOverlapping }) => !isOverlapping);
-  return job.run!.parts.map(({ cpus }, part) =>
-    steps.reduce((free, step) => free - step.ranks[part]! * step.cpusPerRank, cpus),
-  );
+/** What a part of the job has for a step. */
+export interface StepRoom {
+  readonly cpus: number;
+  /** Their numbers, those that fewest steps use first. */
+  readonly gpus: readonly number[];
+}
+
+/** By part. A step that overlaps may also have what others hold. */
+export function roomsOf(job: Job, isOverlapping: boolean): StepRoom[] {
+  const running = runningSteps(job);
+  const holders = isOverlapping ? [] : running.filter((step) => !step.isOverlapping);
+  return job.run!.parts.map(({ cpus, gpus }, part) => {
+    const usersOf = (gpu: number, steps: Step[]): number =>
+      steps.filter((step) => step.gpus?.[part]!.includes(gpu)).length;
+    return {
+      cpus: holders.reduce((free, step) => free - step.ranks[part]! * step.cpusPerRank, cpus),
+      gpus: Array.from({ length: gpus }, (_, gpu) => gpu)
+        .filter((gpu) => usersOf(gpu, holders) === 0)
+        .sort((a, b) => usersOf(a, running) - usersOf(b, running)),
+    };
+  });
+}
+
+/** What a step gets of the rooms in which `placeStep` has put its ranks. */
+export function allotmentOf(
+  { cpusPerRank, usesAllCpus, gpusPerPart, gpusPerRank }: StepRequest,
+  rooms: readonly StepRoom[],
+  ranks: number[],
+): Pick<Step, 'ranks' | 'cpusPerRank' | 'threads' | 'gpus' | 'gpusPerRank'> {
+  const threadsOn = ({ cpus }: StepRoom, part: number): number =>
+    Math.max(cpusPerRank, Math.floor(cpus / (ranks[part] || 1)));
+  const gpusOn = ({ gpus }: StepRoom, part: number): number[] =>
+    gpus.slice(0, ranks[part] && (gpusPerPart ?? gpusPerRank! * ranks[part]));
+  return {
+    ranks,
+    cpusPerRank,
+    threads: usesAllCpus ? rooms.map(threadsOn) : undefined,
+    gpus: (gpusPerPart ?? gpusPerRank) === undefined ? undefined : rooms.map(gpusOn),
+    gpusPerRank,
+  };
 }
 
 /** Spreads the ranks evenly over the parts with most room. @returns their number by part; null if they do not fit */
-export function placeStep(request: StepRequest, freeCpus: readonly number[]): number[] | null {
-  const room = (part: number): number =>
-    Math.min(request.maxRanksPerPart, Math.floor(freeCpus[part]! / request.cpusPerRank));
+export function placeStep(request: StepRequest, rooms: readonly StepRoom[]): number[] | null {
+  const { maxRanksPerPart, cpusPerRank, gpusPerPart = 0, gpusPerRank } = request;
+  const room = (part: number): number => {
+    const { cpus, gpus } = rooms[part]!;
+    if (gpus.length < gpusPerPart) return 0;
+    return Math.floor(
+      Math.min(maxRanksPerPart, cpus / cpusPerRank, gpusPerRank ? gpus.length / gpusPerRank : cpus),
+    );
+  };
   if (request.layout) {
-    const counts = freeCpus.map((_, part) => request.layout!.filter((each) => each === part).length);
+    const counts = rooms.map((_, part) => request.layout!.filter((each) => each === part).length);
     return counts.every((count, part) => count === 0 || count <= room(part)) ? counts : null;
   }
   const parts = request.candidates
@@ -43,7 +88,7 @@ export function placeStep(request: StepRequest, freeCpus: readonly number[]): nu
     .slice(0, request.maxParts);
   if (parts.length < request.minParts || parts.reduce((sum, part) => sum + room(part), 0) < request.ranks)
     return null;
-  const ranks = freeCpus.map(() => 0);
+  const ranks = rooms.map(() => 0);
   for (let [turn, left] = [0, request.ranks]; left > 0; turn++) {
     const part = parts[turn % parts.length]!;
     if (ranks[part]! === room(part)) continue;

@@ -39,7 +39,7 @@ export function requestOf(given: Options, site: Site, notices: string[]): JobReq
   if (options.get('exclusive')) notices.push('--exclusive with a value has no effect here');
   return {
     ...shape,
-    ...gpus,
+    ...(gpus.gpus !== 0 && gpus),
     cpusPerRank,
     ...memoryOf(options, gpusPerPart, isExclusive ? 0 : site.defaultMemoryPerCpuMiB),
     isExclusive,
@@ -112,7 +112,12 @@ function shapeOf(options: Options, namedNodes: number): Shape {
   };
 }
 
-function gpusOf(options: Options, { minParts }: Shape, notices: string[]): Partial<JobRequest> {
+/** `gpus` is 0 if the options ask for none expressly. */
+export function gpusOf(
+  options: Options,
+  { minParts }: Pick<Shape, 'minParts'>,
+  notices: string[],
+): Partial<JobRequest> {
   /** `[TYPE:]COUNT`, or a type alone. */
   const parseGpus = (text: string): number | null => {
     const [isValid, type, count = '1'] =
@@ -133,7 +138,8 @@ function gpusOf(options: Options, { minParts }: Shape, notices: string[]): Parti
   );
   if (gpusPerRank) return { gpusPerRank };
   const gpus = perPart || Math.ceil((inAll ?? 0) / minParts);
-  return gpus > 0 ? { gpus, maxParts: minParts } : {};
+  if (gpus > 0) return { gpus, maxParts: minParts };
+  return [inAll, perPart, gpusPerRank].includes(0) ? { gpus: 0 } : {};
 }
 
 export function parseMiB(text: string): number | null {

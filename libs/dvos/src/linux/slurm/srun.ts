@@ -7,7 +7,7 @@ import { type Actions, forkAll, setAll } from '../jobs/actions.js';
 import { jobEnvironment } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
-import { freeCpusOf, placeStep, runningSteps } from '../jobs/steps.js';
+import { allotmentOf, placeStep, roomsOf, runningSteps, type StepRoom } from '../jobs/steps.js';
 import { useHostFile } from './host-file.js';
 import type { GuestInvocation, SlurmCommand, SlurmDeps } from './invocation.js';
 import {
@@ -41,6 +41,10 @@ const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', JO
   endsAtOperand: true,
   exitCode: 255,
 });
+/** When `srun` asks for a job of its own, these describe that job, and its step has all of it. */
+const OF_ALLOCATION = ['exclusive', 'gres', 'gpus', 'gpus-per-node'];
+/** They start the ranks themselves. */
+const MPI_LAUNCHER = /^(mpi(run|exec)|hydra_|orted|prted)/;
 const MAX_RUNNING_STEPS = 256;
 const ANNOUNCE_WAIT_MS = 500;
 
@@ -63,7 +67,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
     const step = await stepOf(
       deps,
       job,
-      options,
+      id === undefined ? new Map([...options].filter(([name]) => !OF_ALLOCATION.includes(name))) : options,
       inJob,
       {
         name:
@@ -116,12 +120,7 @@ function usesMpi(options: Options, [program, script]: string[], { env, contains 
   );
   const isLinked = (): boolean =>
     contains(program!, 'libmpi') || (script?.endsWith('.py') === true && contains(script, 'mpi4py'));
-  if (
-    type === 'none' ||
-    /^(mpi(run|exec)|hydra_|orted|prted)/.test(basename(program!)) ||
-    (!type && !isLinked())
-  )
-    return false;
+  if (type === 'none' || MPI_LAUNCHER.test(basename(program!)) || (!type && !isLinked())) return false;
   if (contains('mpirun', '')) return true;
   if (!isLinked()) return false;
   throw new JobError(
@@ -192,7 +191,7 @@ const newStep = ({ token, pid }: GuestInvocation): Step => ({
   signals: [],
 });
 
-/** Waits until the job has CPUs for a step, and takes them. */
+/** Waits until the job has CPUs and GPUs for a step, and takes them. */
 async function stepOf(
   deps: SlurmDeps,
   job: Job,
@@ -205,22 +204,34 @@ async function stepOf(
   const { token, signal, env } = invocation;
   const known = run.steps.find((step) => step.token === token);
   if (known) return known;
-  const request = stepRequestOf(job, options, env, hosts);
+  const asked = stepRequestOf(job, options, env, hosts);
   const refuse = (cause: string): JobError =>
     new JobError(`Unable to create step for job ${job.id}: ${cause}`);
-  const all = run.parts.map(({ cpus }) =>
-    options.has('overcommit') ? request.ranks * request.cpusPerRank : cpus,
-  );
-  if (placeStep(request, all) === null) throw refuse('More processors requested than permitted');
+  const all = (): StepRoom[] =>
+    roomsOf(job, true).map((room) =>
+      options.has('overcommit') ? { ...room, cpus: asked.ranks * asked.cpusPerRank } : room,
+    );
+  if (placeStep({ ...asked, gpusPerPart: undefined, gpusPerRank: undefined }, all()) === null)
+    throw refuse('More processors requested than permitted');
+  if (placeStep(asked, all()) === null)
+    throw refuse(
+      'Invalid generic resource (gres) specification\nThe step asks for more GPUs than its job has.',
+    );
   // A step within a step, such as the daemons of mpirun, would wait for its own parent.
   const isOverlapping =
     options.has('overlap') || options.has('overcommit') || 'SLURM_OVERLAP' in env || 'SLURM_STEP_ID' in env;
+  const heir = { ...asked, gpusPerRank: deps.jobs.table.submissionOf(job).request.gpusPerRank };
+  const inheritsGpus =
+    (asked.gpusPerPart ?? asked.gpusPerRank) === undefined &&
+    !isOverlapping &&
+    !MPI_LAUNCHER.test(fields.name) &&
+    placeStep(heir, all()) !== null;
+  const request = inheritsGpus ? heir : asked;
+  const rooms = (): StepRoom[] => (isOverlapping ? all() : roomsOf(job, false));
   const limitSeconds = parsed(options, 'time', parseLimit);
   const isOver = (): boolean => job.run !== run || run.stop !== undefined;
   const place = (): number[] | null =>
-    runningSteps(job).length < MAX_RUNNING_STEPS
-      ? placeStep(request, isOverlapping ? all : freeCpusOf(job))
-      : null;
+    runningSteps(job).length < MAX_RUNNING_STEPS ? placeStep(request, rooms()) : null;
   while (!isOver() && place() === null)
     await deps.callers.wait(token, () => isOver() || place() !== null, signal);
   if (isOver()) throw refuse('Job/step already completing or completed');
@@ -229,9 +240,8 @@ async function stepOf(
     ...newStep(invocation),
     ...fields,
     number: run.nextStep++,
-    ranks: place()!,
+    ...allotmentOf(request, rooms(), place()!),
     layout: request.layout && [...request.layout],
-    cpusPerRank: request.cpusPerRank,
     isOverlapping,
     deadlineMs,
   };

@@ -45,6 +45,9 @@ export function launchStep(
     throw new JobError('--pty with an MPI program is not supported by DRVS');
   const mode = parsed(options, 'open-mode', oneOf('append', 'truncate')) ?? submission.openMode ?? 'truncate';
   const width = String(ranks.length - 1).length;
+  const { env, user } = invocation;
+  const kept = exported(options, env, { ...deps.launcher.defaultEnvironment(user), PATH: env.PATH ?? '' });
+  const defaults = unchangedShareVariables({ ...env, ...kept });
   const children = ranks.map((rank): Child => {
     const expand = (pattern: string): string => expandPattern(pattern, job, submission, rank);
     const isShown = !isTerminal || rank.rank === 0;
@@ -60,6 +63,7 @@ export function launchStep(
         ...(isShown
           ? inputOf(expand, rank, options.get('input'))
           : ['open', '0', 'r', '/dev/null', 'open', '1', 'a', '/dev/null', 'merge']),
+        ...setAll(shareOf(job, step, rank, defaults)),
         ...setAll(rankEnvironment(job, step, rank, submission.request.gpusPerRank)),
         ...(isRemote(rank) && !step.isMpi ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
       ],
@@ -77,7 +81,7 @@ export function launchStep(
   const killsOnFailure =
     (options.get('kill-on-bad-exit') ?? invocation.env.SLURM_KILL_BAD_EXIT ?? '0') !== '0';
   return [
-    ...setAll(stepEnvironment(deps, job, step, options, invocation)),
+    ...setAll(stepEnvironment(job, step, options, env, kept)),
     ...(killsOnFailure ? ['kill-on-failure'] : []),
     ...(isTerminal && isRemote(ranks[0]!) ? ['raw'] : []),
     ...(step.isMpi
@@ -136,25 +140,19 @@ function inputOf(expand: (pattern: string) => string, rank: Rank, input = 'all')
 }
 
 function stepEnvironment(
-  deps: SlurmDeps,
   job: Job,
   step: Step,
   options: Options,
-  { env, user }: GuestInvocation,
+  env: GuestInvocation['env'],
+  kept: GuestInvocation['env'],
 ): Record<string, string | number | undefined> {
   const parts = job.run!.parts.filter((_, position) => step.ranks[position]! > 0);
   const ranks = step.ranks.reduce((sum, count) => sum + count, 0);
-  const kept = exported(options, env, { ...deps.launcher.defaultEnvironment(user), PATH: env.PATH ?? '' });
   const changed = Object.keys({ ...env, ...kept }).filter(
     (name) => kept[name] !== env[name] && (name in kept || !/^(SLURM|DRVS)_/.test(name)),
   );
-  const share = shareEnvironment({
-    cpuMilli: step.cpusPerRank * 1_000,
-    memoryLimitBytes: Math.floor(parts[0]!.memoryMiB / Math.max(...step.ranks)) * 1_048_576,
-  });
   return {
     ...Object.fromEntries(changed.map((name) => [name, kept[name]])),
-    ...Object.fromEntries(unchangedShareVariables({ ...env, ...kept }).map((name) => [name, share[name]])),
     ...(!options.has('preserve-env') && {
       SLURM_NTASKS: ranks,
       SLURM_NPROCS: ranks,
@@ -171,19 +169,31 @@ function stepEnvironment(
   };
 }
 
+/** @param names those that the user has not set */
+function shareOf(job: Job, step: Step, { part }: Rank, names: string[]): Record<string, string | undefined> {
+  const share = shareEnvironment({
+    cpuMilli: (step.threads?.[part] ?? step.cpusPerRank) * 1_000,
+    memoryLimitBytes: Math.floor(job.run!.parts[part]!.memoryMiB / step.ranks[part]!) * 1_048_576,
+  });
+  return Object.fromEntries(names.map((name) => [name, share[name]]));
+}
+
 function rankEnvironment(
   job: Job,
   step: Step,
   { part, rank, local, node }: Rank,
-  gpusPerRank = 0,
+  gpusOfJobRank = 0,
 ): Record<string, string | number> {
-  const hasOwnGpus = gpusPerRank > 0 && gpusPerRank * step.ranks[part]! === job.run!.parts[part]!.gpus;
+  const { gpus: count } = job.run!.parts[part]!;
+  const gpus = step.gpus?.[part] ?? Array.from({ length: count }, (_, gpu) => gpu);
+  const isLikeJob = !step.gpus && gpusOfJobRank * step.ranks[part]! === count;
+  const each = step.gpusPerRank ?? (isLikeJob ? gpusOfJobRank : 0);
   return {
     ...partEnvironment(job, part),
-    ...(hasOwnGpus && {
-      CUDA_VISIBLE_DEVICES: Array.from({ length: gpusPerRank }, (_, nth) => local * gpusPerRank + nth).join(
-        ',',
-      ),
+    ...(count > 0 && {
+      SLURM_GPUS_ON_NODE: gpus.length,
+      SLURM_STEP_GPUS: gpus.join(','),
+      CUDA_VISIBLE_DEVICES: (each > 0 ? gpus.slice(local * each, (local + 1) * each) : gpus).join(','),
     }),
     SLURM_PROCID: rank,
     SLURM_LOCALID: local,

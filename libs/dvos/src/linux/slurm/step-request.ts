@@ -3,7 +3,7 @@ import { hostOf, type Job } from '../jobs/job-record.js';
 import { parseHosts } from '../jobs/ranges.js';
 import type { StepRequest } from '../jobs/steps.js';
 import type { Invocation } from './invocation.js';
-import { parseNodeCount } from './job-request.js';
+import { gpusOf, parseNodeCount } from './job-request.js';
 import { type Options, parseCount, parsed, parsePositive } from './options.js';
 
 /** As in native/ranks.c. */
@@ -37,15 +37,23 @@ export function stepRequestOf(
     hosts?.length ??
     (ranksPerPart ? ranksPerPart * maxParts : (inherited('SLURM_NTASKS') ?? maxParts));
   if (ranks > MAX_RANKS) throw new JobError(`A step has at most ${MAX_RANKS} tasks. Start more with mpirun.`);
-  const cpusOfJob = inherited('SRUN_CPUS_PER_TASK') ?? inherited('SLURM_CPUS_PER_TASK') ?? 1;
+  const askedByJob = inherited('SRUN_CPUS_PER_TASK') ?? inherited('SLURM_CPUS_PER_TASK');
+  const cpusOfJob = askedByJob ?? 1;
   // Slurm's releases differ on whether a step inherits that, so it does only where it fits.
   const fits =
     candidates.reduce((sum, position) => sum + Math.floor(parts[position]!.cpus / cpusOfJob), 0) >= ranks;
+  const usedParts = Math.min(ranks, maxParts);
+  const { gpus, gpusPerRank } = gpusOf(options, { minParts: usedParts }, []);
   return {
     ranks,
+    usesAllCpus:
+      !(askedByJob && fits) &&
+      !['cpus-per-task', 'exact', 'exclusive', 'overcommit'].some((name) => options.has(name)),
+    gpusPerPart: gpus,
+    gpusPerRank,
     cpusPerRank: parsed(options, 'cpus-per-task', parsePositive) ?? (fits ? cpusOfJob : 1),
     candidates,
-    minParts: Math.min(ranks, nodes?.[0] ?? 1),
+    minParts: gpus && options.has('gpus') ? usedParts : Math.min(ranks, nodes?.[0] ?? 1),
     maxParts,
     maxRanksPerPart: perPart ?? ranks,
     layout: hosts && layoutOf(job, hosts, ranks),
