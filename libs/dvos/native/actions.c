@@ -4,6 +4,7 @@
  */
 #include "job.h"
 
+#include <limits.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -26,11 +27,29 @@ static void print(int fd) {
   fail(1, "cannot write the output: %m");
 }
 
+/* Moves a file's content to a hidden name beside it, and leaves an empty file with the same permissions. */
+static void set_aside(const char *path, const char *suffix) {
+  char real[PATH_MAX], kept[PATH_MAX + NAME_MAX];
+  struct stat file, other;
+  if (!realpath(path, real) || stat(real, &file) < 0 || !S_ISREG(file.st_mode) || file.st_size == 0) return;
+  const char *name = strrchr(real, '/') + 1;
+  int length = snprintf(kept, sizeof kept, "%.*s.%.200s%.40s", (int)(name - real), real, name, suffix);
+  /* After a restore from a backup, the number of a run can repeat. */
+  for (int copy = 2; lstat(kept, &other) == 0; copy++) snprintf(kept + length, sizeof kept - length, ".%d", copy);
+  if (rename(real, kept) < 0) fail(1, "error: cannot keep the earlier output of %s: %m. Move it away, or use --open-mode=append", path);
+  int fd = open(real, O_WRONLY | O_CREAT | O_EXCL, 0600);
+  if (fd < 0) return;
+  /* The permissions of the old group are not for another one. */
+  fchmod(fd, file.st_mode & (fchown(fd, -1, file.st_gid) == 0 ? 0777 : 0707));
+  close(fd);
+}
+
 static void redirect(void) {
-  int stream = atoi(take()), mode = *take();
-  const char *path = take();
+  int stream = atoi(take());
+  const char *mode = take(), *path = take();
   if (message_fd == STDERR) message_fd = fcntl(STDERR, F_DUPFD_CLOEXEC, STREAMS);
-  int fd = open(path, mode == 'r' ? O_RDONLY : O_WRONLY | O_CREAT | O_APPEND | (mode == 't' ? O_TRUNC : 0), 0666);
+  if (*mode == 'k') set_aside(path, mode + 1);
+  int fd = open(path, *mode == 'r' ? O_RDONLY : O_WRONLY | O_CREAT | O_APPEND | (*mode == 't' ? O_TRUNC : 0), 0666);
   if (fd < 0) fail(1, "error: cannot open %s: %m", path);
   dup2(fd, stream);
   close(fd);

@@ -3,7 +3,7 @@ import { type Site, soon } from '../../support/site.js';
 
 /** Two run through each round, and one waits. Each notes its beginning and its end with the number of its run. */
 const scriptOf = (round) => `#!/bin/sh
-#SBATCH --array=1-3%2 --mem=16 --output=job-%A_%a.out
+#SBATCH --array=1-3%2 --mem=16 --open-mode=append --output=job-%A_%a.out
 echo "began \${SLURM_RESTART_COUNT:-0}"
 until [ -e finish-${round} ]; do sleep 0.5; done
 echo "ended \${SLURM_RESTART_COUNT:-0}"

@@ -1,7 +1,17 @@
 import { expect, jest, test } from '@jest/globals';
 import { signalSupervisor } from '../linux-cluster/failover.js';
 import { exitOf, SLOW_MS, stack, start, untilWhole } from '../linux-cluster/lab.js';
-import { completed, gate, open, outputOf, submit, untilEmpty, untilJob, untilPrinted } from './queue.js';
+import {
+  completed,
+  gate,
+  open,
+  outputOf,
+  read,
+  submit,
+  untilEmpty,
+  untilJob,
+  untilPrinted,
+} from './queue.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -24,7 +34,10 @@ export function failureTests() {
     await untilJob(refusing, { state: 'NODE_FAIL' });
     await untilPrinted(requeued, 'run 1');
     open('lost');
-    expect(await completed(requeued)).toMatch(/^run\n.*DUE TO JOB REQUEUE.*node lost.*\nrun 1\n$/);
+    expect(await completed(requeued)).toBe('run 1\n');
+    expect(read(`.slurm-${requeued}.out.job${requeued}.run1`)).toMatch(
+      /^run\n.*DUE TO JOB REQUEUE.*node lost.*\n$/,
+    );
     expect(await completed(elsewhere)).toBe('run\nrun\n');
     expect(await completed(`${waiting}_3`)).toBe('later\n');
     await untilEmpty();
@@ -55,7 +68,7 @@ export function failureTests() {
     await stack.json('drvm', 'start', 'lab');
     open('started');
     await untilJob(stopped, { state: 'COMPLETED', restarts: 1 });
-    expect(outputOf(stopped)).toMatch(/\nrun 1\n$/);
+    expect(outputOf(stopped)).toBe('run 1\n');
     expect(await exitOf(pid)).toMatchObject({ exitCode: 6 });
   });
 }

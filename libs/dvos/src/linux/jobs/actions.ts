@@ -6,6 +6,7 @@
  *     ask COUNT FIELD…          sends a further request; without fields, the invocation again
  *     set NAME=VALUE, unset NAME, cd PATH, umask MASK
  *     open STREAM r|a|t PATH    t truncates; merge sends standard error to standard output
+ *     open STREAM kSUFFIX PATH  starts the file afresh, and keeps its content as .NAMESUFFIX beside it
  *     append PATH HEX
  *     fork LABEL COUNT SKIP     a child carries out the next COUNT words, and goes on SKIP words later; the parent skips COUNT
  *     common                    the parent stops here, and waits for its children

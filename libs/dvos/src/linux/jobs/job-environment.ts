@@ -106,6 +106,9 @@ export function expandPattern(
   });
 }
 
+/** A requeued job's output `NAME` starts afresh, and `.NAME` with this suffix has the last run's. No `*` matches that. */
+export const earlierRunSuffix = ({ id, restarts }: Job): string => `.job${id}.run${restarts}`;
+
 /** The files of a batch job's streams. */
 export function filesOf(
   job: Job,

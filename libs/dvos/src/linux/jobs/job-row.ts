@@ -1,7 +1,8 @@
+import { basename } from 'node:path/posix';
 import type { JobRow } from '@drvs/contracts';
 import { signalByNumber } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
-import { filesOf } from './job-environment.js';
+import { earlierRunSuffix, filesOf } from './job-environment.js';
 import { countOf, elapsedMsOf, type Job, shownStateOf, sizeOf } from './job-record.js';
 import type { Selection } from './job-table.js';
 import type { Scheduling } from './scheduling.js';
@@ -20,6 +21,10 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
   const { run } = job;
   const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
   const files = filesOf(job, submission);
+  const earlier =
+    files && files.stdout !== '/dev/null' && run && job.restarts && submission.openMode !== 'append'
+      ? [`any output of the previous run is in .${basename(files.stdout)}${earlierRunSuffix(job)}`]
+      : [];
   return {
     id: table.nameOf(job, indexes),
     number: job.id,
@@ -30,7 +35,7 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
     state: shownStateOf(job),
     reason: scheduling.reasonOf(job),
     detail: scheduling.detailOf(job) ?? null,
-    notices: submission.notices ?? [],
+    notices: [...(submission.notices ?? []), ...earlier],
     submittedAt: instant(submission.at)!,
     expectedStartAt: instant(scheduling.expectedStartOf(job)),
     startedAt: instant(run?.startedAt),

@@ -10,7 +10,7 @@ import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { type CapacityDeps, jobSlices, misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { endJob } from './job-end.js';
-import { definedOf, filesOf, jobEnvironment, partEnvironment } from './job-environment.js';
+import { definedOf, earlierRunSuffix, filesOf, jobEnvironment, partEnvironment } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
 import { holdForOwner, hostOf, type Job } from './job-record.js';
@@ -147,8 +147,7 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
   if (script === undefined) return command;
   const submission = deps.jobs.table.submissionOf(job);
   const { stdin, stdout, stderr } = filesOf(job, submission)!;
-  // The output of the run that was cut off says why this one began.
-  const mode = (submission.openMode ?? (job.restarts ? 'append' : 'truncate'))[0]!;
+  const mode = submission.openMode === 'append' ? 'a' : job.restarts ? `k${earlierRunSuffix(job)}` : 't';
   const hosts = job.run!.parts.map((part) => `${hostOf(part)} slots=${part.ranks}\n`).join('');
   const actions = [
     createFile(SCRIPT, Buffer.from(script, 'base64')),
