@@ -131,6 +131,8 @@ export const TaskUsage = z.object({
   cpuMs: z.number(),
   /** Anonymous and shared memory with `/tmp`: what a migration carries. */
   memoryBytes: z.number(),
+  /** The kernel's peak, which misses no spike but includes the file cache. */
+  peakBytes: z.number().optional(),
   processes: z.int(),
   /** Processes that the kernel killed for lack of memory. */
   memoryKills: z.int(),

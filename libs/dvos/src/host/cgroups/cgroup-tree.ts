@@ -240,6 +240,11 @@ export class Cgroup {
     return number('total_rss', 'anon') + number('total_shmem', 'shmem');
   }
 
+  /** With the file cache. 0 where the kernel does not record it. */
+  peakBytes(): number {
+    return Number(this.#read('memory', 'memory.peak') ?? this.#read('memory', 'memory.max_usage_in_bytes'));
+  }
+
   /** Processes and threads in the group and below it. */
   threads(): number {
     return Number(this.#read('pids', 'pids.current'));

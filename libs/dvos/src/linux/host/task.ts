@@ -92,6 +92,7 @@ export class Task {
       isRunning: processes > 0,
       cpuMs: cpuMs ?? 0,
       memoryBytes: this.group.memoryBytes(),
+      peakBytes: this.group.peakBytes(),
       processes,
       memoryKills,
       refusedForks: this.group.refusedForks(),

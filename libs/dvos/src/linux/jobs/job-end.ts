@@ -35,16 +35,12 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   const endedAt = Math.max(run.startedAt, ...tasks.map(({ record }) => record.endedAt ?? 0));
   await within(REMOVAL_WAIT_MS, Promise.all(tasks.map(({ removed }) => removed)));
   measure(deps, job);
+  await reportMemoryKill(deps, job);
   if (run.stop!.state === undefined || run.stop!.state === 'FAILED') {
     const hasSucceeded = !run.stop!.state && run.exit?.code === 0 && run.exit.signal === 0;
-    run.stop!.state = tasks.some(({ record }) => record.hasMemoryKills)
-      ? 'OUT_OF_MEMORY'
-      : hasSucceeded
-        ? 'COMPLETED'
-        : 'FAILED';
+    run.stop!.state = run.hasMemoryKills ? 'OUT_OF_MEMORY' : hasSucceeded ? 'COMPLETED' : 'FAILED';
   }
-  if (run.stop!.state === 'OUT_OF_MEMORY')
-    job.detail = `a process was killed at the job’s limit of ${run.parts[0]!.memoryMiB} MiB`;
+  if (run.stop!.state === 'OUT_OF_MEMORY') job.detail = memoryKillOf(job);
   const files = filesOf(job, table.submissionOf(job));
   if (files && tasks[0]) {
     // The task has output of its own only if the script's files could not be opened.
@@ -55,10 +51,7 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
         .trim()
         .slice(0, MAX_DETAIL_CHARACTERS) || job.detail;
     const note = noteOf(job);
-    if (note && files.stderr.startsWith('/home/'))
-      await deps.files
-        .append(files.stderr, `slurmstepd: error: ${note}\n`, table.submissionOf(job).owner?.uid)
-        .catch(logFailure('noting the end of a job'));
+    if (note) await writeNote(deps, job, note);
   }
   deps.signal.throwIfAborted();
   for (const step of run.steps.filter(({ exit }) => !exit))
@@ -70,10 +63,36 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   else endJob(deps, job, run.stop!.state!);
 }
 
+const memoryKillOf = ({ run }: Job): string =>
+  `a process was killed at the job’s limit of ${run!.parts[0]!.memoryMiB} MiB`;
+
+/** Once per run. The job may go on, or wait for the killed process until its time is up. */
+export async function reportMemoryKill(deps: EndDeps, job: Job): Promise<void> {
+  const run = job.run!;
+  if (run.hasMemoryKills || !tasksOf(deps.table, job).some((task) => task?.record.hasMemoryKills)) return;
+  run.hasMemoryKills = true;
+  const cause = memoryKillOf(job);
+  // The reason of a cancellation or a requeue stays.
+  if (!run.stop || job.detail === undefined) job.detail = cause;
+  deps.jobs.table.saveLater(job);
+  await writeNote(
+    deps,
+    job,
+    `Detected oom-kill event(s) in StepId=${job.id}.batch: ${cause}. Ask for more with --mem.`,
+  );
+}
+
+async function writeNote({ jobs, files }: EndDeps, job: Job, note: string): Promise<void> {
+  const submission = jobs.table.submissionOf(job);
+  const path = filesOf(job, submission)?.stderr;
+  if (path?.startsWith('/home/'))
+    await files
+      .append(path, `slurmstepd: error: ${note}\n`, submission.owner?.uid)
+      .catch(logFailure('writing to the output of a job'));
+}
+
 function noteOf({ id, run, detail }: Job): string | undefined {
   const { at, state } = run!.stop!;
-  if (state === 'OUT_OF_MEMORY')
-    return `Detected oom-kill event(s) in StepId=${id}.batch: ${detail}. Ask for more with --mem.`;
   const cause = CAUSES[state!];
   if (cause === undefined) return undefined;
   return `*** JOB ${id} ON ${hostOf(run!.parts[0]!)} CANCELLED AT ${formatInstant(at)}${cause} ***${detail ? ` (${detail})` : ''}`;

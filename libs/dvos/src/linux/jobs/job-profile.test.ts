@@ -39,9 +39,16 @@ test.each([
   ['has ranks on two nodes', [done], { ranks: 4, parts: 2 }, [null, null, 900]],
   ['was too short to measure', [{ ...done, elapsedSeconds: 3 }], {}, [null, null, null]],
   ['failed early', [{ ...done, state: 'FAILED' }], {}, [null, null, null]],
-  ['ran out of memory', [{ ...done, state: 'OUT_OF_MEMORY' }], {}, [null, 2_000, null]],
+  ['ran out of memory', [{ ...done, state: 'OUT_OF_MEMORY', hasMemoryKills: true }], {}, [null, 2_000, null]],
   ['ran out of time', [{ ...done, state: 'TIMEOUT' }], {}, [null, null, 7_200]],
+  [
+    'ran out of the longest time',
+    [{ ...done, state: 'TIMEOUT' }],
+    { limitSeconds: 9_000 },
+    [null, null, null],
+  ],
 ])('the suggestion for a job that %s', (_, runs, more, expected) => {
   const reserved = { ...RESERVED, ranks: 1, parts: 1, limitSeconds: 3_600, ...more };
-  expect(Object.values(suggestRequest(runs as never, reserved))).toEqual(expected);
+  const allowed = { memoryMiB: (wanted) => wanted, limitSeconds: 9_000 };
+  expect(Object.values(suggestRequest(runs as never, reserved, allowed))).toEqual(expected);
 });

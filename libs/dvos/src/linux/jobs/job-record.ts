@@ -151,7 +151,12 @@ const Run = z.object({
   /** The task of its script has a step server too. */
   servesSteps: z.boolean().optional(),
   cpuMs: z.number(),
+  /** The highest sample, without the file cache. */
   peakBytes: z.number(),
+  /** Between the samples too, and with the file cache. */
+  kernelPeakBytes: z.number().optional(),
+  /** A process was killed for lack of memory, and the job's output says so. */
+  hasMemoryKills: z.boolean().optional(),
   usedMiBSeconds: z.number().optional(),
   /** Its use over its elapsed time, packed by `job-profile.ts`. */
   profile: z.object({ stepMs: z.int(), points: z.string() }).optional(),

@@ -1,6 +1,6 @@
-import type { JobReport, JobSuggestion, JobWait } from '@drvs/contracts';
+import type { JobReport, JobRequest, JobSuggestion, JobWait } from '@drvs/contracts';
 import type { QueueState } from '@drvs/policy';
-import { type CapacityDeps, jobSlices, reservedCpusOf } from './capacity.js';
+import { type CapacityDeps, jobSlices, misfitOf, reservedCpusOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { samplesOf } from './job-profile.js';
 import { elapsedMsOf, hasEnded, type Job, sizeOf } from './job-record.js';
@@ -10,7 +10,7 @@ import { NO_SUGGESTION, suggestRequest } from './suggest-request.js';
 const MIB = 1_048_576;
 const MAX_TERMS_SHOWN = 20;
 
-type ReportDeps = CapacityDeps & JobDeps & { scheduling: Pick<Scheduling, 'state'> };
+type ReportDeps = CapacityDeps & JobDeps<'spec'> & { scheduling: Pick<Scheduling, 'state'> };
 
 export function jobReport(deps: ReportDeps, job: Job): JobReport {
   const submission = deps.jobs.table.submissionOf(job);
@@ -73,7 +73,8 @@ function waitOf({ nodes, running, waiting, usage }: QueueState, job: Job): JobWa
 }
 
 /** An array is submitted again as a whole, so its largest element decides. */
-function suggestionFor({ jobs: { table } }: JobDeps, job: Job, cpuShare: number): JobSuggestion {
+function suggestionFor(deps: ReportDeps, job: Job, cpuShare: number): JobSuggestion {
+  const { table } = deps.jobs;
   const submission = table.submissionOf(job);
   const members = table.membersOf(job.submission);
   const isKnown = members.length >= (submission.array?.count ?? 1) && members.every(hasEnded);
@@ -85,10 +86,30 @@ function suggestionFor({ jobs: { table } }: JobDeps, job: Job, cpuShare: number)
     const sampled = size.cpus > 1 ? samplesOf(member.run, size).samples.map(({ cpus }) => cpus ?? 0) : [];
     return {
       state: member.state,
+      hasMemoryKills: member.run?.hasMemoryKills ?? member.state === 'OUT_OF_MEMORY',
       elapsedSeconds,
       peakCpus: Math.max(meanCpus, ...sampled) / cpuShare,
-      peakMemoryMiB: (member.run?.peakBytes ?? 0) / MIB,
+      peakMemoryMiB: Math.max(member.run?.peakBytes ?? 0, member.run?.kernelPeakBytes ?? 0) / MIB,
     };
   });
-  return suggestRequest(runs, { ...size, ranks: submission.request.ranks, limitSeconds: job.limitSeconds });
+  return suggestRequest(
+    runs,
+    { ...size, ranks: submission.request.ranks, limitSeconds: job.limitSeconds },
+    {
+      memoryMiB: (wantedMiB) => fittingMemoryMiB(deps, submission.request, wantedMiB),
+      limitSeconds: (deps.spec().linux?.queue?.maxMinutes ?? Number.POSITIVE_INFINITY) * 60,
+    },
+  );
+}
+
+function fittingMemoryMiB(deps: ReportDeps, request: JobRequest, wantedMiB: number): number {
+  const slices = jobSlices(deps);
+  let [fitting, tooMuch] = [0, wantedMiB + 1];
+  while (tooMuch - fitting > 1) {
+    const memoryMiB = Math.floor((fitting + tooMuch) / 2);
+    if (misfitOf(deps, deps.jobs.scratch, { ...request, memoryMiB, memoryPerCpuMiB: undefined }, slices))
+      tooMuch = memoryMiB;
+    else fitting = memoryMiB;
+  }
+  return fitting;
 }

@@ -60,6 +60,10 @@ export function measure({ jobs, table, files }: JobDeps<'table' | 'files'>, job:
     run.peakBytes,
     sum(({ memoryBytes }) => memoryBytes),
   );
+  run.kernelPeakBytes = Math.max(
+    run.kernelPeakBytes ?? 0,
+    sum(({ peakBytes }) => peakBytes),
+  );
   run.isBraked = charged.some(({ record }) => record.isBraked) || undefined;
   run.isHalted = charged.some(({ record }) => record.isHalted) || undefined;
   // With its clock stopped, the job of whoever filled the disk would keep its room from colleagues for ever.

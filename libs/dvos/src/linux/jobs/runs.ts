@@ -12,7 +12,7 @@ import { logFailure } from '../../driver/log-failure.js';
 import { SIGCONT, SIGTERM } from '../../processes/signals.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { JobDeps } from './job-deps.js';
-import { type EndDeps, endJob, finishRun } from './job-end.js';
+import { type EndDeps, endJob, finishRun, reportMemoryKill } from './job-end.js';
 import {
   type Exit,
   elapsedMsOf,
@@ -134,6 +134,7 @@ export class Runs {
     const run = job.run!;
     const tasks = tasksOf(this.deps.table, job);
     const [head] = tasks;
+    if (head?.state === 'running') void reportMemoryKill(this.deps, job);
     this.#noticeEnd(job, tasks);
     if (head?.state === 'running') this.#deliverPendingSignals(job);
     if (run.stop) this.#windDown(job, tasks);

@@ -96,6 +96,8 @@ export class Task {
   screen: TaskScreen | null;
   /** The latest from its present container. */
   usage: TaskUsage | null = null;
+  /** The highest `peakBytes` of its containers, also after its end. */
+  peakBytes = 0;
   /** CPUs in use; null until measured. */
   cpus: number | null = null;
   /** Consecutive reports in which its node did not list it as running. */
@@ -218,6 +220,7 @@ export class Task {
 
   measured(usage: TaskUsage, atMs: number): void {
     this.usage = usage;
+    this.peakBytes = Math.max(this.peakBytes, usage.peakBytes ?? 0);
     const elapsedMs = atMs - (this.#sample?.atMs ?? Number.NEGATIVE_INFINITY);
     if (elapsedMs < MIN_SAMPLE_MS) return;
     if (this.#sample) this.cpus = (usage.cpuMs - this.#sample.cpuMs) / elapsedMs;

@@ -253,6 +253,7 @@ export class Tasks {
     table.releaseSlot(task);
     nodes.routeLater();
     if (!last || signal.aborted) return;
+    task.peakBytes = Math.max(task.peakBytes, last.peakBytes ?? 0);
     if (last.memoryKills > 0) this.noteMemoryKill(task);
     if (last.cpuMs <= countedMs) return;
     task.record.cpuMs += last.cpuMs - countedMs;
