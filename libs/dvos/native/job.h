@@ -10,6 +10,9 @@ void slurm_forget(void);
 /* actions.c */
 void actions_run(char **words);
 
+/* mpi-rank.c */
+_Noreturn void mpi_rank_main(char **command);
+
 /* ranks.c */
 bool ranks_fork(const char *label);
 void ranks_signal(int number, bool with_descendants);

@@ -43,6 +43,8 @@ orte_default_hostfile = ${FOLDER}/hostfile
 plm_rsh_no_tree_spawn = 1
 orte_leave_session_attached = 1
 routed = direct
+# Divides the task's threads among its ranks (native/mpi-rank.c).
+orte_fork_agent = /.drvs/bin/drvs-job set DRVS_MPI_RANK=1 exec
 # Node names are not host names.
 if_base_do_not_resolve = 1
 orte_keep_fqdn_hostnames = 1

@@ -7,7 +7,7 @@ import type { NodeLoad } from './placement.js';
 
 /**
  * For runtimes that ask the kernel for the node's size. `nproc`, OpenBLAS, MKL and NumExpr fall back on OpenMP's variable, so
- * they also follow a user who sets only that.
+ * they also follow a user who sets only that. native/mpi-rank.c has the same list.
  */
 export function shareEnvironment(
   slice: Pick<NodeLoad, 'cpuMilli' | 'memoryLimitBytes'> | undefined,
