@@ -65,6 +65,16 @@ export function stepTests() {
     expect((await bash(script)).stdout).toMatch(/^srun: job \d+ queued and waiting for resources\n$/);
   });
 
+  labTestWith('openmpi')('the ranks of mpirun share the threads, unless the user sets them', async () => {
+    const id = await submit(
+      '-N 2 --ntasks-per-node=2',
+      `cp /usr/bin/nproc threads; mkdir -p tools; cp threads tools/count
+      nproc; mpirun threads | xargs; mpirun --path /home/tools -n 1 count; OMP_NUM_THREADS=3 mpirun -n 2 nproc | xargs`,
+    );
+    expect(await completed(id)).toBe('2\n1 1 1 1\n2\n3 3\n');
+    expect(await bash('mpirun nproc | xargs')).toEqual(succeeded('1 1 1 1 1 1\n'));
+  });
+
   labTestWith('openmpi')(
     'an MPI program has all the job’s ranks, however it is started',
     async () => {

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { SIGCONT, SIGSTOP } from '../../processes/signals.js';
 import { AccountTable } from '../../supervisor/people/account-table.js';
 import { readTable } from '../../supervisor/primary/task-table.js';
+import { applyReport } from '../../supervisor/primary/usage.js';
 import { jobMethods } from '../job-methods.js';
 import { Attempt } from '../migration/attempt.js';
 import { LinuxPrimary } from '../primary.js';
@@ -14,6 +15,7 @@ import { sacctmgr } from '../slurm/sacctmgr.js';
 import { scancel } from '../slurm/scancel.js';
 import { scontrol } from '../slurm/scontrol.js';
 import { squeue } from '../slurm/squeue.js';
+import { srun } from '../slurm/srun.js';
 import type { Job } from './job-record.js';
 import { JobTable } from './job-table.js';
 import { tasksOf } from './job-tasks.js';
@@ -543,6 +545,94 @@ describe('one person leaves the others', () => {
     const mails = events.filter(({ kind }) => kind === 'job.mail');
     expect(mails).toHaveLength(201);
     expect(mails.at(-1)!.data).toMatchObject({ personId: 'id-beto' });
+  });
+});
+
+describe('on a node with two GPUs', () => {
+  beforeEach(() => {
+    const report = { ...REPORT, jobs: { ...REPORT.jobs, gpus: ['a', 'b'] } };
+    measure = () => report;
+    primary.system.parts.nodes.reported(0, report);
+  });
+
+  test.each([
+    [{}, 2],
+    [{ maxGpus: 1 }, 0],
+  ])('an exclusive job has the memory of all CPUs, and under the policy %j %i GPUs', async (queue, gpus) => {
+    linux.queue = queue;
+    const job = await submit(1, asking({ isExclusive: true, memoryMiB: undefined, memoryPerCpuMiB: 100 }));
+    await reaches(job, 'RUNNING');
+    expect(rowOf(job)).toMatchObject({ cpus: 2, memoryMiB: 200, gpus });
+  });
+
+  test.each([
+    [
+      ['-n1 --exact --gpus-per-task=1', '-n1 --exact --gpus-per-task=1'],
+      ['1:0', '1:1'],
+    ],
+    [
+      ['-n1 -c1', '-n1 --gres=gpu:1'],
+      ['1:0', '1:1'],
+    ],
+    [['-n2'], ['1:0 1:1']],
+    [['-n1 --gpus=2'], ['2:0,1']],
+    [['-n1 --gres=none'], ['2:']],
+    [['-n1 --overlap'], ['2:0,1']],
+  ])('the ranks of the steps %j have the threads and GPUs %j', async (steps, expected) => {
+    const job = await submit(1, asking({ ranks: 2, gpusPerRank: 1 }));
+    await reaches(job, 'RUNNING');
+    const { jobs, runs, system } = primary;
+    const deps = { ...system.parts, jobs, runs, callers: { wait: async () => {} } };
+    const env = { SLURM_JOB_ID: '1', DRVS_JOB_KEY: job.run!.key, DRVS_SHARE: '2 1', OMP_NUM_THREADS: '2' };
+    const start = async (options, token) => {
+      const args = [...options.split(' '), 'true'];
+      const invocation = { args, env, token, pid: headOf(job).pid, cwd: '/home', contains: () => false };
+      const actions = (await srun(deps as never, invocation as never)).join(' ');
+      const ranks = actions.matchAll(/OMP_NUM_THREADS=(\d+).*?CUDA_VISIBLE_DEVICES=(\S*)/g);
+      return Array.from(ranks, ([, threads, gpus]) => `${threads}:${gpus}`).join(' ');
+    };
+    await expect(start('-n1 --gpus=3', 'large')).rejects.toThrow('more GPUs than its job has');
+    for (const [at, options] of steps.entries()) expect(await start(options, `${at}`)).toBe(expected[at]);
+  });
+});
+
+describe('memory', () => {
+  const use = (job, usage) => {
+    const idle = { isRunning: true, cpuMs: 0, memoryBytes: 2 ** 20, processes: 1, memoryKills: 0 };
+    const tasks = [{ pid: headOf(job).pid, ...idle, ...usage }];
+    applyReport(primary.system.parts, 0, { ...REPORT, tasks });
+    primary.jobs.wake();
+  };
+  const adviceFor = ({ id }) => primary.methods['job.report']({ job: String(id) }).suggestion;
+
+  test('a kill is reported at once, and a job that then times out is advised the memory that fits', async () => {
+    const append = jest.spyOn(primary.system.parts.files, 'append');
+    const job = await submit(1, asking({ memoryMiB: 600 }), { limitSeconds: 60 });
+    await reaches(job, 'RUNNING');
+    use(job, { memoryKills: 1 });
+    await until(() => append.mock.calls.length > 0);
+    expect(rowOf(job)).toMatchObject({
+      state: 'RUNNING',
+      detail: expect.stringContaining('limit of 600 MiB'),
+    });
+    primary.runs.stop(job, 'TIMEOUT');
+    exit(job, 143);
+    await reaches(job, 'TIMEOUT');
+    expect(append.mock.calls.map(([, text]) => /oom-kill|TIME LIMIT/.exec(text)![0])).toEqual([
+      'oom-kill',
+      'TIME LIMIT',
+    ]);
+    expect(adviceFor(job)).toEqual({ cpus: null, memoryMiB: 992, timeLimitSeconds: null });
+  });
+
+  test('the advice covers a peak between two samples', async () => {
+    const job = await submit(1, asking({ memoryMiB: 900 }));
+    await reaches(job, 'RUNNING');
+    job.run!.startedAt -= 60_000;
+    use(job, { peakBytes: 256 * 2 ** 20 });
+    exit(job, 0);
+    await reaches(job, 'COMPLETED');
+    expect(adviceFor(job).memoryMiB).toBe(352);
   });
 });
 

@@ -39,7 +39,7 @@ export function roomsOf(job: Job, isOverlapping: boolean): StepRoom[] {
   const holders = isOverlapping ? [] : running.filter((step) => !step.isOverlapping);
   return job.run!.parts.map(({ cpus, gpus }, part) => {
     const usersOf = (gpu: number, steps: Step[]): number =>
-      steps.filter((step) => step.gpus?.[part]!.includes(gpu)).length;
+      steps.filter((step) => step.gpus?.[part]?.includes(gpu)).length;
     return {
       cpus: holders.reduce((free, step) => free - step.ranks[part]! * step.cpusPerRank, cpus),
       gpus: Array.from({ length: gpus }, (_, gpu) => gpu)
