@@ -168,7 +168,7 @@ static void serve_beside(void) {
 
 int actions_main(char **words) {
   /* Open MPI's settings use only actions that the tasks of every release know. */
-  if (count_of(words) > 3 && strcmp(words[1], "DRVS_MPI_RANK=1") == 0) mpi_rank_main(words + 3);
+  if (count_of(words) > 3 && strcmp(words[1], "DRVS_MPI_RANK") == 0) mpi_rank_main(words + 3);
   /* A job stays within its reservation, so when the slice runs out of memory, the kernel should choose another task. */
   int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
   dprintf(fd, "50");

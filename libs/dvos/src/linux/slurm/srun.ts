@@ -205,8 +205,8 @@ async function stepOf(
   const known = run.steps.find((step) => step.token === token);
   if (known) return known;
   const asked = stepRequestOf(job, options, env, hosts);
-  // Only Open MPI 4's daemon divides its threads among its ranks.
-  if (MPI_LAUNCHER.test(fields.name)) asked.usesAllCpus = fields.name === 'orted';
+  // Only Open MPI's daemons divide their threads among their ranks.
+  if (MPI_LAUNCHER.test(fields.name)) asked.usesAllCpus = ['orted', 'prted'].includes(fields.name);
   const refuse = (cause: string): JobError =>
     new JobError(`Unable to create step for job ${job.id}: ${cause}`);
   const all = (): StepRoom[] =>

@@ -6,6 +6,8 @@ const FOLDER = '/etc/drvs';
 /** Login shells and kernels source it to get the current version of the DRVM's software environment. */
 export const ACTIVATION_SCRIPT = `${FOLDER}/environment.sh`;
 const REMOTE_SHELL = '/.drvs/bin/on-ssh';
+/** Divides a task's threads among its ranks (native/mpi-rank.c). PRRTE would cut the text at an equals sign. */
+const RANK_STARTER = '/.drvs/bin/drvs-job unset DRVS_MPI_RANK exec';
 
 /** Open MPI 5 leaves the launch to PRRTE, which has its own names for the settings of OPEN_MPI below. */
 const PRRTE = {
@@ -15,6 +17,7 @@ const PRRTE = {
   prte_leave_session_attached: '1',
   prte_keep_fqdn_hostnames: '1',
   prte_do_not_resolve: '1',
+  odls_base_exec_agent: RANK_STARTER,
   hwloc_default_binding_policy: 'none',
 };
 
@@ -43,8 +46,7 @@ orte_default_hostfile = ${FOLDER}/hostfile
 plm_rsh_no_tree_spawn = 1
 orte_leave_session_attached = 1
 routed = direct
-# Divides the task's threads among its ranks (native/mpi-rank.c).
-orte_fork_agent = /.drvs/bin/drvs-job set DRVS_MPI_RANK=1 exec
+orte_fork_agent = ${RANK_STARTER}
 # Node names are not host names.
 if_base_do_not_resolve = 1
 orte_keep_fqdn_hostnames = 1
