@@ -21,9 +21,10 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
   const { run } = job;
   const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
   const files = filesOf(job, submission);
+  const kept = `.${basename(files?.stdout ?? '')}${earlierRunSuffix(job)}`;
   const earlier =
     files && files.stdout !== '/dev/null' && run && job.restarts && submission.openMode !== 'append'
-      ? [`any output of the previous run is in .${basename(files.stdout)}${earlierRunSuffix(job)}`]
+      ? [`any output of the previous run is in ${kept}`]
       : [];
   return {
     id: table.nameOf(job, indexes),

@@ -230,6 +230,7 @@ test('a job that loses its task starts again only if it may be requeued', async 
   for (const job of [requeued, failed]) primary.system.parts.tasks.lose(headOf(job), 'node lost: n1');
   await reaches(failed, 'NODE_FAIL');
   await until(() => requeued.restarts === 1 && requeued.state === 'RUNNING');
+  expect(rowOf(requeued).notices).toEqual([expect.stringContaining('.slurm-1.out.job1.run1')]);
 });
 
 test('a job that is lost before it has opened its output keeps the reason in its record', async () => {

@@ -43,7 +43,10 @@ export function stepRequestOf(
   const fits =
     candidates.reduce((sum, position) => sum + Math.floor(parts[position]!.cpus / cpusOfJob), 0) >= ranks;
   const usedParts = Math.min(ranks, maxParts);
-  const { gpus, gpusPerRank } = gpusOf(options, { minParts: usedParts }, []);
+  const { gpus: evenly, gpusPerRank } = gpusOf(options, { minParts: usedParts }, []);
+  // A total cannot be split evenly over nodes that differ, so the step shares what they have.
+  const isUneven = options.has('gpus') && usedParts > 1 && parts.some((part) => part.gpus !== parts[0]!.gpus);
+  const gpus = isUneven ? undefined : evenly;
   return {
     ranks,
     usesAllCpus:

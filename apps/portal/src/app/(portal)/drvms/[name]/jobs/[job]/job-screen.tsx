@@ -60,7 +60,13 @@ function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): 
       <Group gap="xs">
         <JobState state={job.state} />
         <Text size="sm">
-          {[job.detail && translate(job.detail), job.comment, ...job.notices].filter(Boolean).join(' · ')}
+          {[
+            job.detail && translate(job.detail),
+            job.comment,
+            ...job.notices.map((notice) => translate(notice)),
+          ]
+            .filter(Boolean)
+            .join(' · ')}
         </Text>
       </Group>
       {report.wait && <JobWait job={job} wait={report.wait} />}
