@@ -173,7 +173,9 @@ export async function startStackFrom(
 
   return {
     url: config.url,
-    token: config.token,
+    get token() {
+      return config.token;
+    },
     data,
     drvs,
     drvsAs: (token, ...words) => run(words, { DRVS_URL: config.url, DRVS_TOKEN: token }),
