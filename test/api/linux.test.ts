@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { PrimaryService } from '../../apps/api/src/drvms/processes/primary.service.js';
+import { PoolFiles } from '../../apps/api/src/drvms/state/pool-files.js';
 import { checkPoolCapacity } from '../../apps/api/src/monitoring/diagnosis/pool-check.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
 import { SilentPrimaries } from '../../apps/api/src/orchestration/failure/silent-primaries.js';
@@ -714,6 +715,24 @@ describe('when the node of the primary is lost', () => {
         homeEpoch: 2,
         peers: [{ nodeName: 'n2' }],
       });
+    },
+    TEST_MS,
+  );
+
+  test(
+    'the other nodes of its pool reach its files, whatever the age of the DRVM’s row',
+    async () => {
+      const [first] = await Promise.all([node('n1'), node('n2'), node('n3', ['dvos:linux', 'pool:b'])]);
+      const id = await create({ nodes: ['n1'] });
+      const row = await db.drvm.findUnique({
+        where: { id },
+        include: { slices: { include: { node: true } } },
+      });
+      row.slices[0].node.lastSeenAt = new Date(0);
+      const names = () => Array.fromAsync(started.api.app.get(PoolFiles).nodesOf(row), ({ name }) => name);
+      expect(await names()).toEqual(['n1', 'n2']);
+      await cluster.lose(first);
+      expect(await names()).toEqual(['n2']);
     },
     TEST_MS,
   );

@@ -138,12 +138,12 @@ export class PoolFiles {
     // The caller's row may be minutes old, as in the capture of an image.
     const own = await nodes.findUnique({
       where: { id: node.id },
-      select: { traits: true, lastSeenAt: true },
+      select: { foundTraits: true, lastSeenAt: true },
     });
     if (own?.lastSeenAt && own.lastSeenAt > upSince) yield node;
-    const pools = own?.traits.filter((trait) => trait.startsWith('pool:')) ?? [];
+    const pools = own?.foundTraits.filter((trait) => trait.startsWith('pool:')) ?? [];
     yield* await nodes.findMany({
-      where: { id: { not: node.id }, lastSeenAt: { gt: upSince }, traits: { hasSome: pools } },
+      where: { id: { not: node.id }, lastSeenAt: { gt: upSince }, foundTraits: { hasSome: pools } },
       select: { id: true, name: true },
       orderBy: { name: 'asc' },
       take: MAX_OTHER_NODES,
