@@ -3,16 +3,12 @@ import { MAX_PROJECT_NAME_LENGTH, type Project, type ProjectCharge } from '@drvs
 import type { JobDeps } from './job-deps.js';
 import { type Job, type Submission, sizeOf } from './job-record.js';
 import { type Account, type Amounts, addTo } from './job-usage.js';
-import { isMember, projectsOf, type SpecDeps } from './projects.js';
+import { isMember, projectOf, projectsOf, type SpecDeps } from './projects.js';
 import type { Obstacle } from './prospects.js';
 
 /** The name under which usage reports list a job. */
 export const usageNameOf = ({ account = '' }: Submission): string =>
   account.toLowerCase().slice(0, MAX_PROJECT_NAME_LENGTH).toWellFormed();
-
-/** Undefined also if the project was removed since the submission. */
-export const projectOf = (deps: SpecDeps, { account, hasProject }: Submission): Project | undefined =>
-  hasProject ? projectsOf(deps).find(({ name }) => name === account) : undefined;
 
 const isChargeOf = (project: Project, { name, since }: ProjectCharge): boolean =>
   name === project.name && since === project.since;

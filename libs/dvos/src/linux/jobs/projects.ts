@@ -44,3 +44,7 @@ export function assignProject(
     });
   Object.assign(submission, { account: name, hasProject: true });
 }
+
+/** Undefined also if the project was removed since the submission. */
+export const projectOf = (deps: SpecDeps, { account, hasProject }: Submission): Project | undefined =>
+  hasProject ? projectsOf(deps).find(({ name }) => name === account) : undefined;

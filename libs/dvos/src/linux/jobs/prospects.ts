@@ -1,12 +1,12 @@
 /** Decides in one pass where each waiting job could run. One that could run nowhere gets neither room nor licenses. */
 import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
 import { isOfFormerUser } from '../../supervisor/people/former-users.js';
-import { projectOf } from './budgets.js';
 import { type CapacityDeps, type JobSlice, jobSlices, misfitOf, nodeNamesOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { isDisplaced, type Job, leftMsOf, type Submission } from './job-record.js';
 import { heldPartsOf } from './job-tasks.js';
 import { nodesDueBefore } from './maintenance.js';
+import { projectOf } from './projects.js';
 import type { StartFailures } from './start-failures.js';
 
 export interface Obstacle {
