@@ -449,6 +449,14 @@ describeWith('restic')('A backup', () => {
       await succeeds(admin.delete('/images/chemistry~tools'));
     });
 
+    test('marks the accounts that a limited token has written to in its DRVM', async () => {
+      const use = { userId: crypto.randomUUID(), access: 'use', isSite: false };
+      await db.limitedUse.create({ data: { ...use, drvmId: (await catalog.manifest(backup)).drvm.id } });
+      const { drvmId } = await succeeds(restore(backup, { name: 'copy' }));
+      expect(await db.limitedUse.findMany({ where: { drvmId } })).toEqual([{ ...use, drvmId }]);
+      await succeeds(admin.delete('/drvms/copy'));
+    });
+
     test('of 0.2.0 lacks the image, which doctor and a restore say with the remedy', async () => {
       await site.database.pool.query(
         `UPDATE backup SET manifest = manifest #- '{drvm,image}' #- '{drvm,manual}' #- '{drvm,bindings}'`,

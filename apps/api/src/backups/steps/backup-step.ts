@@ -6,6 +6,7 @@ import type { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor
 import { BackupWork } from '../../drvms/state/backup-work.js';
 import { drvmRepository, type RestoreColumns } from '../../drvms/state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../../drvms/state/drvm-view.js';
+import { limitedUseRepository } from '../../drvms/state/limited-use.repository.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import type { OperationContext } from '../../operations/step-executor.js';
@@ -60,6 +61,10 @@ export class BackupStep {
 
   async updateDrvm(data: RestoreColumns): Promise<void> {
     await drvmRepository.setRestore(this.database.unrestricted, this.context.drvmId, data);
+  }
+
+  async inheritLimitedUses(sourceId: string): Promise<void> {
+    await limitedUseRepository.copy(this.database.unrestricted, sourceId, this.context.drvmId!);
   }
 
   async wasRestoredSince(since: Date): Promise<boolean> {

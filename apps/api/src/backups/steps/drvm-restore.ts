@@ -60,6 +60,7 @@ export async function loadBackup(
   await requireRoom(step, manifest, dataBytes);
   // A new DRVM, and one whose storage was lost, has no files to keep.
   const kept = (await step.drvm()).awaitsRestore ? undefined : await keepPresentFiles(step, catalog, store);
+  await step.inheritLimitedUses(manifest.drvm!.id);
   const onProgress = step.progress(isNew ? 0 : 0.5, 0.9);
   const primary = await step.primary();
   let warnings: string[] = [];
