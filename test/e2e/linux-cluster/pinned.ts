@@ -117,10 +117,19 @@ export function pinnedTests() {
       await Promise.all(['free', 'pinned', 'again'].map(expectUnharmed));
     });
 
-    test('`down` names the pinned tasks, and ends none', async () => {
+    async function up() {
+      const port = new URL(stack.url).port;
+      expect(await drvs(`up --detach --no-portal --port ${port} --data ${stack.data}`)).toMatchObject({
+        code: 0,
+      });
+    }
+
+    test('`down` names the pinned tasks and ends none, and the next `up` takes them over', async () => {
       const refused = await drvs(`down --data ${stack.data}`);
       expect(refused.code).toBe(1);
       expect(refused.stderr).toContain(`process ${pinned} (python3 counter.py pinned backlog) on node4: `);
+      await up();
+      await untilRunning(stack, 'mixed');
       await Promise.all(['free', 'pinned', 'again'].map(expectUnharmed));
     });
 
@@ -132,8 +141,7 @@ export function pinnedTests() {
       expect(said).toContain('mixed suspended with 2 processes');
 
       rmSync(join(await checkpointOf(damaged), 'index.json'));
-      const up = `up --detach --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`;
-      expect(await drvs(up)).toMatchObject({ code: 0 });
+      await up();
       await expectUnharmed('free');
       const has = (pid, kind, text) =>
         until(`${kind} of ${pid}`, async () =>
