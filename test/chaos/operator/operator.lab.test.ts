@@ -215,10 +215,8 @@ async function run() {
     Promise.all(workloads.map(async (each) => each.start(number, await nodeOf({ drvm: each.drvm, choice }))));
   if (HAS_BALLAST) for (const workload of workloads) await workload.addBallast();
   // A flipped byte needs lines that were verified before its round.
-  if (DURATION_MS > 0 || scaled({ ci: false, lab: true })) {
-    await write(0);
-    for (const workload of workloads) await verify(workload, false);
-  }
+  await write(0);
+  for (const workload of workloads) await verify(workload, false);
 
   const end = Date.now() + DURATION_MS;
   for (let pass = 0; pass === 0 || Date.now() < end; pass++) {

@@ -1,7 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { labTest } from '../../support/lab.js';
 import { freePort } from '../../support/ports.js';
-import { addPerson, attempt, begin, rest, run, SLOW_MS } from './site.js';
+import { eventually } from '../../support/stack.js';
+import { addPerson, attempt, begin, rest, run, SLOW_MS, stack } from './site.js';
 
 export function sshTests() {
   test(

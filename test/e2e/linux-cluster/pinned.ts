@@ -8,7 +8,7 @@ import { putFile } from '../../support/drvm-files.js';
 import { labTest } from '../../support/lab.js';
 import { startTask } from '../../support/linux-stack.js';
 import { describeWith } from '../../support/requirements.js';
-import { ROOT, words } from '../../support/stack.js';
+import { ROOT, untilRunning, words } from '../../support/stack.js';
 import { SLOW_MS, stack, until } from './lab.js';
 
 const [x64Test, x64LabTest] = process.arch === 'x64' ? [test, labTest] : [test.skip, test.skip];

@@ -80,7 +80,7 @@ async function openPrimary(isStorageOnly = false): Promise<void> {
     peers,
     stateFolder,
     isStorageOnly,
-    files: {},
+    files: { usage: { attach() {} } },
     spec: () => ({ drvmName: 'lab', vm: { guests: 1, memoryReplicas: 1 }, linux: { homeGiB: 1 } }),
     emit: ({ kind }) => events.push(kind),
   };
