@@ -452,7 +452,7 @@ describeWith('restic')('A backup', () => {
     test('marks the accounts that a limited token has written to in its DRVM', async () => {
       const use = { userId: crypto.randomUUID(), access: 'use', isSite: false };
       await db.limitedUse.create({ data: { ...use, drvmId: (await catalog.manifest(backup)).drvm.id } });
-      const { drvmId } = await succeeds(restore(backup, { name: 'copy' }));
+      const { drvmId } = (await succeeds(restore(backup, { name: 'copy' }))).result;
       expect(await db.limitedUse.findMany({ where: { drvmId } })).toEqual([{ ...use, drvmId }]);
       await succeeds(admin.delete('/drvms/copy'));
     });

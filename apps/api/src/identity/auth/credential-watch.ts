@@ -54,6 +54,12 @@ export class CredentialWatch extends RecurringService {
     return () => void this.#watched.delete(watched);
   }
 
+  /** Checks what was admitted as this actor without waiting for the next round. */
+  async checkNow(actor: Actor): Promise<void> {
+    const group = [...this.#watched].filter(({ admitted }) => admitted.actor === actor);
+    if (group.length > 0) await this.#check(group, new Set(), true);
+  }
+
   async #checkAll(): Promise<void> {
     const due = [...this.#watched].filter(({ sinceMs }) => performance.now() - sinceMs >= CHECK_EVERY_MS);
     due.sort((a, b) => a.accessCheckedAtMs - b.accessCheckedAtMs);

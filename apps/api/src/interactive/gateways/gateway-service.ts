@@ -7,6 +7,7 @@ import {
   type GatewayResult,
   type GatewaySettings,
 } from '../../gateway/protocol.js';
+import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { toPublicError } from '../../platform/http/problem.filter.js';
 import { ServerCertificates } from '../../platform/tls/server-certificates.js';
@@ -45,6 +46,7 @@ export class GatewayService {
     private readonly certificates: ServerCertificates,
     private readonly ssh: SshEndpoint,
     private readonly logins: SshLogins,
+    private readonly credentials: CredentialWatch,
     private readonly applications: ApplicationsService,
   ) {}
 
@@ -137,7 +139,11 @@ export class GatewayService {
       },
       'session.describe': async ({ session }) => {
         const use = useOf(session);
-        await use.refresh();
+        await use.refresh().catch(async (error: unknown) => {
+          // A person who has just lost the account or the share is told that, not that there is no such DRVM.
+          await this.credentials.checkNow(use.actor);
+          throw sessions.get(session)?.end.signal.reason ?? error;
+        });
         return use.drvm;
       },
       'session.wake': async ({ session }) => useOf(session).advanceStart(),
