@@ -124,9 +124,11 @@ export function applicationTests() {
     const closed = once((await app.socket()).resume(), 'end');
     await rest('PUT', 'drvms/lab/shares/beto', { access: 'view' });
     await closed;
-    expect(await app.get('/')).toMatchObject({
-      status: 403,
-      text: expect.stringContaining('needs use access'),
+    // The DRVM may end the application before the gateway has ended the visit, with its open requests.
+    const response = await eventually('the visit has ended', async () => {
+      const each = await app.get('/');
+      return each.status < 500 && each;
     });
+    expect(response).toMatchObject({ status: 403, text: expect.stringContaining('needs use access') });
   });
 }
