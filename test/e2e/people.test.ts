@@ -13,6 +13,7 @@ import { lockTests } from './people/locks.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
 import { queueTests } from './people/queue.js';
+import { reachTests } from './people/reach.js';
 import { siteAccountTests } from './people/site-accounts.js';
 
 describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
@@ -39,6 +40,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('a move with a file lock', lockTests);
     describe('its jobs', queueTests);
     describe('its queue', policyTests);
+    describe('reaching a job', reachTests);
     describe('an application as a job', applicationJobTests);
     describe('its disks', diskTests);
     describe('apptainer', containerTests);

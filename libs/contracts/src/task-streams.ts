@@ -19,6 +19,19 @@ const StartState = z.object({
 });
 export type ApplicationStartState = z.infer<typeof StartState>;
 
+/** The name of a node, or that of a task. */
+const Host = z.string().min(1).max(255);
+/** A command, or else a shell, in the person's login task. The stream carries `LoginFrame`s. */
+const Session = z.object({
+  kind: z.literal('session'),
+  user: Person,
+  command: z.string().max(131_000).optional(),
+  /** Runs in place of `command`. A container of release 0.3.0 ignores it. */
+  subsystem: z.literal('sftp').optional(),
+  env: z.record(z.string(), z.string()),
+  terminal: z.object({ rows: z.int(), columns: z.int() }).optional(),
+});
+
 export const StreamTarget = z.discriminatedUnion('kind', [
   /** The task that listens on the port; the person's login task is tried first. */
   z.object({ kind: z.literal('port'), port: Port, user: Person }),
@@ -27,18 +40,26 @@ export const StreamTarget = z.discriminatedUnion('kind', [
   /** Another host, from the person's login task and so within the DRVM's network grants. */
   z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),
   Instance.extend({ kind: z.literal('application') }),
-  /** A command, or else a shell, in the person's login task. The stream carries `LoginFrame`s. */
+  Session,
+  /** The first of the person's running jobs at `host` that listens on the port. A refusal may have a `JobHost` as `details.jobHost`. */
   z.object({
-    kind: z.literal('session'),
+    kind: z.literal('job'),
+    host: Host,
+    port: Port,
     user: Person,
-    command: z.string().max(131_000).optional(),
-    /** Runs in place of `command`. A container of release 0.3.0 ignores it. */
-    subsystem: z.literal('sftp').optional(),
-    env: z.record(z.string(), z.string()),
-    terminal: z.object({ rows: z.int(), columns: z.int() }).optional(),
+    preferredPid: z.int().optional(),
   }),
+  /** A session as a step of the person's job at `host`. */
+  Session.extend({ kind: z.literal('job-session'), host: Host }),
 ]);
 export type StreamTarget = z.infer<typeof StreamTarget>;
+export type SessionTarget = Extract<StreamTarget, { kind: 'session' | 'job-session' }>;
+export const isSession = (target: StreamTarget): target is SessionTarget =>
+  target.kind === 'session' || target.kind === 'job-session';
+
+/** What a host name stands for: the task of the person's newest job there, or a node of the DRVM on which they have none. */
+export const JobHost = z.object({ name: Host, hasJob: z.boolean() });
+export type JobHost = z.infer<typeof JobHost>;
 
 /** A stream is closed when it has had no call for this long. */
 export const STREAM_ABANDONED_MS = 180_000;

@@ -65,3 +65,4 @@ int actions_main(char **words);
 int login_server_main(void);
 int login_forward_main(const char *port);
 int login_client_main(char **variables);
+int tunnel_main(char **arguments);

@@ -48,6 +48,8 @@ static int run_overridden(const char *name, char **arguments) {
     snprintf(program, sizeof program, "%s/%s", folder, name);
     if (strncmp(folder, "/.drvs/bin", 10) != 0) execv(program, arguments);
   }
+  /* R's parallelly asks for the version before it starts its workers. */
+  if (strcmp(name, "ssh") == 0 && arguments[1] && strcmp(arguments[1], "-V") == 0) return fputs("DRVS ssh, for the nodes of jobs\n", stderr) < 0;
   fprintf(stderr, "%s: command not found\n", name);
   return 127;
 }
@@ -61,8 +63,8 @@ static bool is_inside(char **arguments) {
   if (!*arguments) return false;
   char *host = strrchr(*arguments, '@') ? strrchr(*arguments, '@') + 1 : *arguments, node[256];
   bool is_found = strncmp(host, "task-", 5) == 0 && host[5] && !host[5 + strspn(host + 5, "0123456789")];
-  FILE *nodes = fopen("/etc/drvs/hostfile", "re");
-  while (nodes && !is_found && fscanf(nodes, "%255s %*s", node) == 1) is_found = strcmp(node, host) == 0;
+  FILE *nodes = fopen("/etc/drvs/nodes", "re");
+  while (nodes && !is_found && fscanf(nodes, "%255s", node) == 1) is_found = strcmp(node, host) == 0;
   if (nodes) fclose(nodes);
   return is_found;
 }
@@ -93,6 +95,7 @@ int main(int count, char **arguments) {
   if (strcmp(name, "on-ssh") == 0) return remote_shell_main(arguments + 1);
   if (strcmp(name, "nodes") == 0 || strcmp(name, "tasks") == 0) return query_main(name, arguments + 1);
   if (strcmp(name, "drvs-job") == 0) return actions_main(arguments + 1);
+  if (strcmp(name, "drvs-tunnel") == 0) return tunnel_main(arguments + 1);
   /* The gateway runs it as the shell of a session, with the port as the command. */
   if (strcmp(name, "drvs-login") == 0 && count == 3) return login_forward_main(arguments[2]);
   if (strcmp(name, "drvs-login") == 0) return login_server_main();

@@ -180,8 +180,9 @@ static void take_signal(void *unused) {
   (void)unused;
   struct signalfd_siginfo signal;
   if (read(signal_fd, &signal, sizeof signal) != sizeof signal) return;
-  /* What the terminal or init has sent has reached the ranks too. */
-  if (signal.ssi_signo != SIGCHLD && signal.ssi_pid > 1) ranks_signal(signal.ssi_signo, false);
+  /* What the terminal or init has sent has reached the ranks too, except a hangup, which only the session's leader gets. */
+  bool is_hangup = signal.ssi_signo == SIGHUP && signal.ssi_code == SI_KERNEL && getsid(0) == getpid();
+  if (is_hangup || (signal.ssi_signo != SIGCHLD && signal.ssi_pid > 1)) ranks_signal(signal.ssi_signo, false);
   for EACH(rank) {
     if (rank->pid == 0 || waitpid(rank->pid, &rank->status, WNOHANG) <= 0) continue;
     rank->pid = 0;

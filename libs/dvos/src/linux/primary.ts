@@ -36,6 +36,7 @@ import { Suspension } from './migration/suspension.js';
 import { Turns } from './migration/turns.js';
 import { queueBackupMethods } from './queue-backup.js';
 import { SlurmRequests } from './slurm/requests.js';
+import { jobHostsOf } from './slurm/ssh.js';
 
 /** By then the container for which the DRVM was suspended has stopped. A primary resumes the DRVM when it starts. */
 const RESUME_AFTER_MS = 10_000;
@@ -71,6 +72,7 @@ export class LinuxPrimary implements Primary {
         const job = jobTable.find(record.job ?? 0);
         return job && jobRow(withJobs, { job });
       },
+      jobHosts: jobHostsOf(() => withJobs),
       cancelJobOf: ({ record }, detail) => {
         const job = jobTable.find(record.job ?? 0);
         if (job) this.runs.stop(job, 'CANCELLED', detail);

@@ -1,6 +1,6 @@
 /** Routes requests about the whole DRVM to the primary, and retries them while that moves. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, hasTag, policyOf, type RpcContext } from '@drvs/contracts';
+import { DrvsError, hasTag, isSession, policyOf, type RpcContext } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { ForwardedCall, PrimaryUnreachable, redirectTargetOf } from '../driver/forwarded-call.js';
@@ -61,8 +61,7 @@ export class Requests {
   async serve<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
     const { role } = this;
     const changesFiles = policyOf(method).rights === 'file' && !hasTag(method, 'keepsFiles');
-    const runsCommand =
-      method === 'stream.open' && (params as Params<'stream.open'>).target.kind === 'session';
+    const runsCommand = method === 'stream.open' && isSession((params as Params<'stream.open'>).target);
     if (role.primary && (changesFiles || runsCommand)) await this.#confirmTerm(role.primary);
     // A move may be waiting for the end of this connection, which only the present primary has.
     const mustWait = (): boolean => role.isChanging && !(method === 'port.write' && role.primary !== null);

@@ -1,12 +1,12 @@
 import { LoginFrame } from '@drvs/contracts';
-import type { DrvmLink } from '../drvm-link.js';
-import { DrvmStream } from '../drvm-stream.js';
+import type { DrvmStream } from '../drvm-stream.js';
+import type { Destination } from './destination.js';
 import { loginFrames } from './login-frames.js';
 
 /** Longer than any line of libs/dvos/native/login-forward.c. */
 const MAX_LINE_LENGTH = 32;
 
-/** `ssh -R`: a port on the localhost of the person's login task. */
+/** `ssh -R`: a port on the localhost of the connection's task. `ssh -A`: a Unix socket there. */
 export interface RemoteForward {
   readonly port: number;
   /** `pickUp` is the local port at which the connection waits. */
@@ -25,20 +25,17 @@ async function* numberLines(stream: DrvmStream): AsyncGenerator<number[]> {
   }
 }
 
-/** @param wanted 0 for any port. @throws Error if the port is in use */
-export async function listenInLogin(link: DrvmLink, wanted: number): Promise<RemoteForward> {
+/** @param wanted a port, 0 for any, or the path of a socket. @throws Error if it is in use */
+export async function listenAt(destination: Destination, wanted: number | string): Promise<RemoteForward> {
+  const { link } = destination;
   link.noteActivity();
   await link.wake();
   const env = { SHELL: '/.drvs/bin/drvs-login' };
-  const stream = await DrvmStream.open(link, {
-    kind: 'session',
-    user: link.user,
-    command: String(wanted),
-    env,
-  });
+  const stream = await destination.openSession({ command: String(wanted), env });
   const lines = numberLines(stream);
   const [port] = (await lines.next()).value ?? [];
-  if (!port) {
+  // A login task from before 0.6.0 takes a path for any port.
+  if (port === undefined || (typeof wanted === 'string' ? port !== 0 : !port)) {
     stream.destroy();
     throw new Error(`port ${wanted} cannot be forwarded`);
   }

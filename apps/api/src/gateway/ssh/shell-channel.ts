@@ -5,6 +5,7 @@ import type { ServerChannel, Session } from 'ssh2';
 import { toClientError } from '../client-error.js';
 import { DrvmLink, hasStopped } from '../drvm-link.js';
 import { DrvmStream } from '../drvm-stream.js';
+import type { Destination } from './destination.js';
 import { loginFrames } from './login-frames.js';
 import { UploadLimit } from './upload-limit.js';
 
@@ -44,17 +45,20 @@ echo 'drvs: SFTP works again once the node of this DRVM is upgraded. Until then,
 };
 
 interface Options {
-  link: Promise<DrvmLink>;
+  destination: Promise<Destination>;
+  /** @returns the socket that leads to the client's agent, unless it could not be made */
+  forwardAgent(): Promise<string | undefined>;
   env: Record<string, string>;
   /** Aborted when the channel or its connection has ended. */
   signal: AbortSignal;
   write(to: Writable, bytes: Uint8Array): Promise<void>;
 }
 
-/** A shell, a command or an SFTP server, in the person's login task. */
+/** A shell, a command or an SFTP server, in the person's login task or job. */
 export class ShellChannel {
   #terminal: { rows: number; columns: number } | undefined;
   #stream: DrvmStream | undefined;
+  #wantsAgent = false;
 
   constructor(
     session: Session,
@@ -70,6 +74,10 @@ export class ShellChannel {
       if (!/^(?!LANG$|LC_)[A-Za-z_]\w*$/.test(key) || Object.keys(o.env).length >= MAX_VARIABLES)
         return reject?.();
       o.env[key] = val;
+      accept?.();
+    });
+    session.on('auth-agent', (accept) => {
+      this.#wantsAgent = true;
       accept?.();
     });
     session.on('window-change', (accept, _reject, { rows, cols }) => {
@@ -128,18 +136,15 @@ export class ShellChannel {
   /** @returns the status as wait(2) gives it */
   async #run(channel: ServerChannel, program: Program): Promise<number> {
     const { env, signal, write } = this.o;
-    const link = await this.o.link;
+    const destination = await this.o.destination;
+    const { link } = destination;
     await this.#wake(link, channel);
+    const agent = this.#wantsAgent && program !== SFTP && (await this.o.forwardAgent());
+    if (agent) env.SSH_AUTH_SOCK = agent;
     signal.throwIfAborted();
     const terminal = this.#terminal;
     const say = (text: string): void => this.#say(channel, text);
-    const opening = DrvmStream.open(link, {
-      kind: 'session',
-      user: link.user,
-      ...program,
-      env,
-      terminal,
-    });
+    const opening = destination.openSession({ ...program, env, terminal });
     const stream = await link.explainWait(opening, say);
     this.#stream = stream;
     // Without a terminal, a write also waits whenever the command does not read.

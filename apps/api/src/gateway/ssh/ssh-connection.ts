@@ -1,20 +1,29 @@
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP, type Socket } from 'node:net';
-import type { Writable } from 'node:stream';
-import { LoginFrame } from '@drvs/contracts';
+import type { Duplex, Writable } from 'node:stream';
+import { DrvsError, JobHost, LoginFrame } from '@drvs/contracts';
 import type { Connection, ServerChannel, Session, TcpipRequestInfo } from 'ssh2';
 import { DrvmLink } from '../drvm-link.js';
 import { DrvmStream } from '../drvm-stream.js';
+import { openAgentChannel } from './agent-channel.js';
+import type { Destination } from './destination.js';
 import { loginFrames } from './login-frames.js';
-import { listenInLogin, type RemoteForward } from './remote-forward.js';
+import { listenAt, type RemoteForward } from './remote-forward.js';
 import { ShellChannel } from './shell-channel.js';
 
 const MAX_SESSIONS = 10;
 const MAX_FORWARDS = 64;
 const MAX_REMOTE_PORTS = 16;
+/** With -D, a client may name any number of hosts and ports. */
+const MAX_REMEMBERED_SERVERS = 256;
+const SSH_PORT = 22;
 /** For the cause to reach the client. */
 const CLOSE_AFTER_MS = 2_000;
 const LOCAL_HOSTS = /^(localhost|127\.[\d.]+|::1|0\.0\.0\.0)$/i;
+
+/** Starts a server for the SSH connection that a client makes through this one, to a job. @returns the client's side */
+type ServeJump = (link: DrvmLink, jobHost: string) => Duplex;
 
 /** The channels of a client that has proven its key. */
 export class SshConnection {
@@ -25,15 +34,19 @@ export class SshConnection {
   #listening = 0;
   /** Resolves when each `-R` so far has been granted or refused. */
   #remoteSettled: Promise<unknown> = Promise.resolve();
+  #agentSocket: Promise<string | undefined> | undefined;
+  /** The pid of the job's task that a host and port have led to. A tunnel stays with it when a newer job uses the same. */
+  readonly #servers = new Map<string, number>();
 
   constructor(
     private readonly client: Connection,
     private readonly socket: Socket,
-    private readonly link: Promise<DrvmLink>,
+    private readonly destination: Promise<Destination>,
     private readonly end: AbortController,
+    private readonly serveJump: ServeJump,
   ) {
     socket.setMaxListeners(0);
-    link.catch((error: unknown) => end.abort(error));
+    destination.catch((error: unknown) => end.abort(error));
     end.signal.addEventListener('abort', () => setTimeout(() => socket.destroy(), CLOSE_AFTER_MS).unref());
     client.on('session', (accept, reject) =>
       this.#sessions < MAX_SESSIONS ? this.#session(accept()) : reject(),
@@ -45,7 +58,7 @@ export class SshConnection {
       }
       if (name !== 'tcpip-forward' || this.#listening >= MAX_REMOTE_PORTS) return reject?.();
       this.#listening++;
-      const listening = this.link.then((link) => listenInLogin(link, bindPort));
+      const listening = destination.then((opened) => listenAt(opened, bindPort));
       this.#remoteSettled = Promise.all([this.#remoteSettled, listening.catch(() => {})]).then(() => {});
       void this.#serveRemote(bindAddr, listening, accept, reject).finally(() => this.#listening--);
     });
@@ -53,7 +66,7 @@ export class SshConnection {
       if (this.#forwards >= MAX_FORWARDS) return reject();
       this.#forwards++;
       this.#connect(info)
-        .then(([opened, stream]) => this.#forward(opened, stream, accept()), reject)
+        .then(([stream, link]) => this.#forward(link, stream, accept()), reject)
         .catch((error: unknown) => end.abort(error))
         .finally(() => this.#forwards--);
     });
@@ -78,8 +91,8 @@ export class SshConnection {
   #session(session: Session): void {
     const { socket } = this;
     // A client does not wait for the replies to its `-R`, and its command expects the ports.
-    const link = this.#remoteSettled.then(() => this.link);
-    link.catch(() => {});
+    const destination = this.#remoteSettled.then(() => this.destination);
+    destination.catch(() => {});
     const closed = new AbortController();
     const signal = AbortSignal.any([closed.signal, this.end.signal]);
     this.#sessions++;
@@ -92,7 +105,46 @@ export class SshConnection {
       SSH_CLIENT: `${from} ${socket.localPort}`,
       SSH_CONNECTION: `${from} ${socket.localAddress} ${socket.localPort}`,
     };
-    new ShellChannel(session, { link, env, signal, write: (to, bytes) => this.#write(to, bytes, signal) });
+    new ShellChannel(session, {
+      destination,
+      env,
+      signal,
+      write: (to, bytes) => this.#write(to, bytes, signal),
+      forwardAgent: () => this.#forwardAgent(),
+    });
+  }
+
+  /** One socket serves all sessions of the connection. As with OpenSSH, a session goes on without it. */
+  #forwardAgent(): Promise<string | undefined> {
+    const path = `/tmp/ssh-agent-${randomUUID()}`;
+    const forget = (): undefined => {
+      this.#agentSocket = undefined;
+    };
+    this.#agentSocket ??= this.destination
+      .then((destination) => listenAt(destination, path))
+      .then((forward) => {
+        this.#pickUp(forward, (_origin, onOpen) => openAgentChannel(this.client, onOpen)).then(
+          forget,
+          forget,
+        );
+        return path;
+      }, forget);
+    return this.#agentSocket;
+  }
+
+  /** Carries each connection of a forward to a new channel, until the forward ends. */
+  async #pickUp(
+    forward: RemoteForward,
+    open: (origin: number, onOpen: (error: Error | undefined, channel: ServerChannel) => void) => void,
+  ): Promise<void> {
+    const destination = await this.destination;
+    for await (const { pickUp, origin } of forward.connections) {
+      const stream = await destination.openOwnPort(pickUp).catch(() => null);
+      if (stream === null) continue;
+      open(origin, (error, channel) =>
+        error ? stream.destroy() : void this.#forward(destination.link, stream, channel),
+      );
+    }
   }
 
   /** As with OpenSSH's default, the port is on localhost whatever address the client names. */
@@ -105,22 +157,12 @@ export class SshConnection {
     let forward: RemoteForward | undefined;
     try {
       forward = await listening;
-      const link = await this.link;
       const { port } = forward;
       this.#remote.set(port, forward);
       accept?.(port);
-      for await (const { pickUp, origin } of forward.connections) {
-        const stream = await DrvmStream.open(link, {
-          kind: 'host',
-          address: '127.0.0.1',
-          port: pickUp,
-          user: link.user,
-        }).catch(() => null);
-        if (stream === null) continue;
-        this.client.forwardOut(address, port, '127.0.0.1', origin, (error, channel) =>
-          error ? stream.destroy() : void this.#forward(link, stream, channel),
-        );
-      }
+      await this.#pickUp(forward, (origin, onOpen) =>
+        this.client.forwardOut(address, port, '127.0.0.1', origin, onOpen),
+      );
     } catch {
       // The protocol has no text for a refusal, and no message for a port that has closed.
       if (forward === undefined) reject?.();
@@ -128,17 +170,41 @@ export class SshConnection {
     if (forward) this.#remote.delete(forward.port);
   }
 
-  async #connect({ destIP: host, destPort: port }: TcpipRequestInfo): Promise<[DrvmLink, DrvmStream]> {
-    const link = await this.link;
-    const { user } = link;
+  /** @returns no link for a jump, whose own connection notes the activity */
+  async #connect({ destIP: host, destPort: port }: TcpipRequestInfo): Promise<[Duplex, DrvmLink?]> {
+    const destination = await this.destination;
+    const { link } = destination;
     link.noteActivity();
     await link.wake();
-    if (LOCAL_HOSTS.test(host)) return [link, await DrvmStream.open(link, { kind: 'port', port, user })];
-    const address = isIP(host) ? host : await resolveInDrvm(link, host);
-    return [link, await DrvmStream.open(link, { kind: 'host', address, port, user })];
+    if (LOCAL_HOSTS.test(host)) return [await destination.openPort(port), link];
+    const found = isIP(host) ? undefined : await this.#connectToJob(link, host, port);
+    if (found instanceof DrvmStream) return [found, link];
+    try {
+      if (found?.hasJob) throw new Error(`no job on ${host} listens on port ${port}`);
+      const address = isIP(host) ? host : await resolveInDrvm(link, host);
+      return [await DrvmStream.open(link, { kind: 'host', address, port, user: link.user }), link];
+    } catch (error) {
+      // Without a job too, since only a session can tell the person so.
+      if (found && port === SSH_PORT) return [this.serveJump(link, found.name)];
+      throw error;
+    }
   }
 
-  async #forward(link: DrvmLink, stream: DrvmStream, channel: ServerChannel): Promise<void> {
+  /** @returns undefined for a host that is no node or job of the DRVM, and from a primary before 0.6.0 */
+  async #connectToJob(link: DrvmLink, host: string, port: number): Promise<DrvmStream | JobHost | undefined> {
+    const server = `${host} ${port}`;
+    const preferredPid = this.#servers.get(server);
+    try {
+      const stream = await DrvmStream.open(link, { kind: 'job', host, port, user: link.user, preferredPid });
+      if (this.#servers.size >= MAX_REMEMBERED_SERVERS) this.#servers.clear();
+      if (stream.pid !== undefined) this.#servers.set(server, stream.pid);
+      return stream;
+    } catch (error) {
+      return JobHost.safeParse(DrvsError.from(error).details?.jobHost).data;
+    }
+  }
+
+  async #forward(link: DrvmLink | undefined, stream: Duplex, channel: ServerChannel): Promise<void> {
     const closed = new AbortController();
     const signal = AbortSignal.any([closed.signal, this.end.signal]);
     const done = new Promise((resolve) => stream.once('close', resolve));
@@ -149,10 +215,10 @@ export class SshConnection {
     channel.once('close', () =>
       stream.writableFinished ? stream.destroy() : stream.once('finish', () => stream.destroy()),
     );
-    channel.on('data', () => link.noteActivity()).pipe(stream);
+    channel.on('data', () => link?.noteActivity()).pipe(stream);
     try {
       for await (const bytes of stream.iterator({ destroyOnReturn: false })) {
-        link.noteDownload();
+        link?.noteDownload();
         await this.#write(channel, bytes, signal);
       }
       channel.eof();

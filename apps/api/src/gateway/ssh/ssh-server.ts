@@ -1,4 +1,6 @@
+import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { type Duplex, duplexPair } from 'node:stream';
 import { Logger } from '@nestjs/common';
 import ssh2, { type Algorithms, type AuthContext, type Connection, type PublicKeyAuthContext } from 'ssh2';
 import { clientNetwork } from '../../platform/http/client-network.js';
@@ -8,6 +10,7 @@ import { Listener } from '../listener.js';
 import type { GatewaySettings } from '../protocol.js';
 import type { Sessions } from '../sessions.js';
 import { peekCiphers } from './client-ciphers.js';
+import { Destination } from './destination.js';
 import { parsedKey, sshFingerprint } from './keys.js';
 import { SshConnection } from './ssh-connection.js';
 
@@ -48,17 +51,24 @@ interface Peer {
   network: string;
   isPending: boolean;
   attempts: number;
+  /** Of a connection that comes through another one (`ssh -J`). Its login name has no effect. */
+  jump?: { drvm: string; jobHost: string };
 }
+
+type Ciphers = readonly (typeof CIPHERS)[number][];
 
 export class SshServer {
   readonly #logger = new Logger('SSH');
   readonly #listener = new Listener(
     { highWaterMark: 512 * 1024 },
-    (socket) => this.#admit(socket) && void this.#greet(socket),
+    (socket) =>
+      this.#admit(socket, `${socket.remoteAddress ?? ''} ${socket.remotePort}`) &&
+      void this.#greet(socket, (ciphers) => this.#servers.get(ciphers)!),
   );
-  #servers: { fast: ssh2.Server; general: ssh2.Server } | undefined;
+  #hostKey = '';
+  readonly #servers = new Map<Ciphers, ssh2.Server>();
   readonly #failures = new TokenBuckets();
-  /** By address and port. */
+  /** By address and port; a jump by a random id. */
   readonly #peers = new Map<string, Peer>();
 
   constructor(private readonly sessions: Sessions) {}
@@ -72,19 +82,35 @@ export class SshServer {
   }
 
   apply({ host, sshPort, hostKey }: GatewaySettings, onListening: () => void): Promise<void> {
-    const serverWith = (ciphers: readonly (typeof CIPHERS)[number][]): ssh2.Server =>
-      new ssh2.Server(
-        {
-          hostKeys: [hostKey],
-          ident: SOFTWARE,
-          algorithms: { kex: KEY_EXCHANGES, cipher: [...ciphers], hmac: [...MACS], compress: ['none'] },
-          keepaliveInterval: 60_000,
-          keepaliveCountMax: 10,
-        },
-        (client, { ip, port }) => this.#authenticate(client, this.#peers.get(`${ip} ${port}`)),
-      );
-    this.#servers = { fast: serverWith(FAST_CIPHERS), general: serverWith(CIPHERS) };
+    this.#hostKey = hostKey;
+    for (const ciphers of [FAST_CIPHERS, CIPHERS]) this.#servers.set(ciphers, this.#serverWith(ciphers));
     return this.#listener.listen(host, sshPort, onListening);
+  }
+
+  /** @param peerId of its only connection, if that is a jump */
+  #serverWith(ciphers: Ciphers, peerId?: string): ssh2.Server {
+    return new ssh2.Server(
+      {
+        hostKeys: [this.#hostKey],
+        ident: SOFTWARE,
+        algorithms: { kex: KEY_EXCHANGES, cipher: [...ciphers], hmac: [...MACS], compress: ['none'] },
+        keepaliveInterval: 60_000,
+        keepaliveCountMax: 10,
+      },
+      (client, { ip, port }) => this.#authenticate(client, this.#peers.get(peerId ?? `${ip} ${port}`)),
+    );
+  }
+
+  /** A jump proves its key like any login: with `-L`, others on the client's computer can make one. */
+  #serveJump({ remoteAddress, remotePort, localAddress, localPort }: Socket, jump: Peer['jump']): Duplex {
+    const [outer, inner] = duplexPair();
+    inner.allowHalfOpen = false;
+    const socket = Object.assign(inner, { remoteAddress, remotePort, localAddress, localPort }) as Socket;
+    outer.once('close', () => inner.destroy());
+    inner.once('close', () => outer.destroy());
+    const id = randomUUID();
+    if (this.#admit(socket, id, jump)) void this.#greet(socket, (ciphers) => this.#serverWith(ciphers, id));
+    return outer;
   }
 
   stopListening(): void {
@@ -110,19 +136,19 @@ export class SshServer {
     return !signature || parsedKey(key.data)?.verify(blob!, signature, hashAlgo) === true ? found.id : null;
   }
 
-  #admit(socket: Socket): boolean {
-    const { remoteAddress: address = '', remotePort } = socket;
-    const peer = { socket, network: clientNetwork(address), isPending: true, attempts: 0 };
+  #admit(socket: Socket, id: string, jump?: Peer['jump']): boolean {
+    const { remoteAddress: address = '' } = socket;
+    const peer = { socket, network: clientNetwork(address), isPending: true, attempts: 0, jump };
     socket.on('error', () => socket.destroy());
     const refusal = this.#refusal(peer.network);
     // A line ahead of the version (RFC 4253, section 4.2), which `ssh -v` shows.
     if (refusal) socket.resume().end(`DRVS: ${refusal}; try again later\r\n`, () => socket.destroy());
     if (refusal) return false;
     const timer = setTimeout(() => peer.isPending && socket.destroy(), LOGIN_TIMEOUT_MS).unref();
-    this.#peers.set(`${address} ${remotePort}`, peer);
+    this.#peers.set(id, peer);
     socket.once('close', () => {
       clearTimeout(timer);
-      this.#peers.delete(`${address} ${remotePort}`);
+      this.#peers.delete(id);
       if (!peer.isPending || peer.attempts === 0) return;
       this.#failures.take(peer.network, FAILURE_RATE);
       this.sessions.control.notify('ssh.recordFailure', { address });
@@ -131,12 +157,11 @@ export class SshServer {
   }
 
   /** A client sends its offer only after the server's version. */
-  async #greet(socket: Socket): Promise<void> {
+  async #greet(socket: Socket, serverWith: (ciphers: Ciphers) => ssh2.Server): Promise<void> {
     socket.write(VERSION_LINE);
     const known = await peekCiphers(socket);
     if (!socket.readable) return void socket.destroy();
-    const { fast, general } = this.#servers!;
-    const server = FAST_CIPHERS.some((cipher) => known.includes(cipher)) ? fast : general;
+    const server = serverWith(FAST_CIPHERS.some((cipher) => known.includes(cipher)) ? FAST_CIPHERS : CIPHERS);
     server.injectSocket(withoutVersionLine(withBatchedWrites(socket)));
   }
 
@@ -158,7 +183,7 @@ export class SshServer {
       peer?.socket.destroy();
     });
     if (peer === undefined) return void client.end();
-    const { socket } = peer;
+    const { socket, jump } = peer;
     const end = new AbortController();
     socket.once('close', () => end.abort());
     const attempt = async (context: AuthContext): Promise<void> => {
@@ -170,12 +195,16 @@ export class SshServer {
         const credential = {
           kind: 'key',
           keyId,
-          drvm: context.username,
+          drvm: jump?.drvm ?? context.username,
           address: socket.remoteAddress ?? '',
         } as const;
-        const link = this.sessions.open(credential, end).then((session) => new DrvmLink(session, end.signal));
+        const destination = this.sessions
+          .open(credential, end)
+          .then((session) => new Destination(new DrvmLink(session, end.signal), jump?.jobHost));
         // The protocol has no text for a refused login, so the first channel reports the cause.
-        new SshConnection(client, socket, link, end);
+        new SshConnection(client, socket, destination, end, ({ drvm }, jobHost) =>
+          this.#serveJump(socket, { drvm: drvm.id, jobHost }),
+        );
       }
       context.accept();
     };

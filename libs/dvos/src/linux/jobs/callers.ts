@@ -39,7 +39,7 @@ export class Callers {
     };
     for (const job of table.active()) {
       const { callerPid, requestKey } = table.submissionOf(job);
-      if (callerPid !== undefined && isGone(requestKey!, callerPid))
+      if (callerPid !== undefined && !job.run?.isDetached && isGone(requestKey!, callerPid))
         this.runs.stop(job, 'CANCELLED', 'the command that asked for it has ended');
       for (const step of job.run?.steps ?? [])
         if (!step.exit && isGone(step.token, step.callerPid))

@@ -99,6 +99,9 @@ const Step = z.object({
 });
 export type Step = z.infer<typeof Step>;
 
+/** The name of a step that `ssh` has started. */
+export const SSH_STEP = 'ssh';
+
 /** One execution of a job, from its beginning. */
 const Run = z.object({
   /** Its step servers ask for this. */
@@ -150,6 +153,8 @@ const Run = z.object({
   nextStep: z.int(),
   /** The task of its script has a step server too. */
   servesSteps: z.boolean().optional(),
+  /** Of `salloc --no-shell`, once it is granted: no command holds it. */
+  isDetached: z.boolean().optional(),
   cpuMs: z.number(),
   /** The highest sample, without the file cache. */
   peakBytes: z.number(),

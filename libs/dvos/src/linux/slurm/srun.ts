@@ -9,7 +9,7 @@ import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
 import { allotmentOf, placeStep, roomsOf, runningSteps, type StepRoom } from '../jobs/steps.js';
 import { useHostFile } from './host-file.js';
-import type { GuestInvocation, SlurmCommand, SlurmDeps } from './invocation.js';
+import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
   JOB_OPTIONS,
   newJobOf,
@@ -36,8 +36,8 @@ const SRUN = new OptionReader(
     exitCode: 255,
   },
 );
-const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', JOB_OPTIONS, {
-  refused: `${REFUSED_JOB_OPTIONS} no-shell immediate|I? overcommit|O kill-command|K?`,
+const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', `no-shell ${JOB_OPTIONS}`, {
+  refused: `${REFUSED_JOB_OPTIONS} immediate|I? overcommit|O kill-command|K?`,
   endsAtOperand: true,
   exitCode: 255,
 });
@@ -94,12 +94,19 @@ export const salloc: SlurmCommand = async (deps, invocation) => {
   const { options, operands } = SALLOC.read(invocation.args);
   requireUnicode(invocation.args);
   await useHostFile(options, invocation);
-  const { job, env } = await allocate(deps, options, invocation, basename(operands[0] ?? 'interactive'));
+  const name = options.has('no-shell') ? 'no-shell' : basename(operands[0] ?? 'interactive');
+  const { job, env } = await allocate(deps, options, invocation, name);
+  const granted = ['err', options.has('quiet') ? '' : `salloc: Granted job allocation ${job.id}\n`];
+  if (options.has('no-shell')) {
+    job.run!.isDetached = true;
+    await deps.whileUnderWay(() => deps.jobs.table.save(job).catch(logFailure('storing an allocation')));
+    return [...granted, ...SUCCESS];
+  }
   const step = newStep(invocation);
   await storeStep(deps, job, step, invocation);
   const command = operands.length > 0 ? operands : [invocation.env.SHELL ?? '/bin/sh'];
   return [
-    ...['err', options.has('quiet') ? '' : `salloc: Granted job allocation ${job.id}\n`],
+    ...granted,
     ...enter(env, invocation),
     ...forkAll(
       [{ label: null, own: ['cd', options.get('chdir') ?? '.'] }],

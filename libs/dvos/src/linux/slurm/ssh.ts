@@ -1,63 +1,91 @@
-/** `ssh` to a node of one's own job runs a step there. native/main.c sends only the names of nodes and tasks here. */
+/** `ssh` to a node of one's own job runs a step there, from a task and through the gateway. */
+import { DrvsError, msg, taskAddress } from '@drvs/contracts';
+import type { Command } from '../../supervisor/init/command.js';
+import type { JobHosts } from '../../supervisor/primary/kind.js';
 import { JobError } from '../jobs/job-error.js';
-import { hostOf } from '../jobs/job-record.js';
-import { SlurmCommand } from './invocation.js';
+import { type JobPlace, jobPlacesAt } from '../jobs/job-hosts.js';
+import { hostOf, SSH_STEP } from '../jobs/job-record.js';
+import type { SlurmCommand, SlurmDeps } from './invocation.js';
+import { type Forward, readSshArguments } from './ssh-arguments.js';
 
-const OPTIONS_WITH_VALUE = 'BbcDEeFIiJLlmOoPpQRSWw';
+const SRUN = '/.drvs/bin/slurm/srun';
+const TUNNEL = '/.drvs/bin/drvs-tunnel';
 /** Makes the command run the image's own ssh. */
 const PASS_ON = 'DRVS_OWN_SSH';
 
-export const ssh: SlurmCommand = (deps, invocation) => {
-  const { args, user, env } = invocation;
-  const { host, flags, command } = readArguments(args);
-  const { table } = deps.jobs;
-  const places = table
-    .active()
-    .filter((job) => job.state === 'RUNNING' && table.submissionOf(job).user === user)
-    .flatMap((job) =>
-      job
-        .run!.parts.filter((part) => [hostOf(part), part.node].includes(host))
-        .map((part) => ({ job, part })),
-    );
-  const place = places.find(({ job }) => job.run!.key === env.DRVS_JOB_KEY) ?? places.at(-1);
+/** native/main.c sends only the names of nodes and tasks here. */
+export const ssh: SlurmCommand = (deps, { args, user, env, pid, token }) => {
+  const { host, flags, command, forwards, requiresForwards } = readSshArguments(args);
+  const find = (name: string): JobPlace | undefined => {
+    const places = placesToEnter(deps, user, name);
+    return places.find(({ job }) => job.run!.key === env.DRVS_JOB_KEY) ?? places[0];
+  };
+  const place = find(host);
   if (place === undefined && !host.startsWith('task-'))
     return ['set', `${PASS_ON}=1`, 'exec', '/.drvs/bin/slurm/ssh', ...args];
-  if (place === undefined)
-    throw new JobError(`Access denied: you have no active jobs on ${host}`, { exitCode: 255 });
-  const forwarding = [...flags].find((flag) => 'LRDWNf'.includes(flag));
-  if (forwarding)
-    throw new JobError(
-      `-${forwarding} is not supported for the node of a job. Your tasks reach ${hostOf(place.part)} directly.`,
-      { exitCode: 255 },
+  if (place === undefined) throw refusal(`Access denied: you have no active jobs on ${host}`);
+  const unsupported = [...flags].find((flag) => 'DW'.includes(flag));
+  if (unsupported)
+    throw refusal(
+      `-${unsupported} is not supported for the node of a job. Use -L, or connect to ${hostOf(place.part)} directly.`,
     );
-  const isTerminal = flags.includes('t') || (command === '' && !flags.includes('T'));
+
+  const addressOf = (task: number): string => taskAddress(deps.table.known(task).slot);
+  const resolve = (name: string): string => {
+    if (/^(localhost|[\d.]+|.*:.*)$/.test(name)) return name;
+    const task = name === hostOf({ pid }) ? pid : find(name)?.part.pid;
+    if (task !== undefined) return addressOf(task);
+    throw refusal(`cannot forward to ${name}. Name localhost, a node of your jobs, or an IP address.`);
+  };
+  const ports = forwards(resolve);
+  const agent = flags.includes('A') && env.SSH_AUTH_SOCK ? `/tmp/ssh-agent-${token}` : undefined;
+  if (agent) ports.push({ side: 'R', from: [agent, '0'], to: [env.SSH_AUTH_SOCK!, '0'] });
+
+  const isTerminal = !/[Nf]/.test(flags) && (flags.includes('t') || (command === '' && !flags.includes('T')));
   const step = [
-    `--jobid=${place.job.id}`,
-    '--overlap',
-    '--mpi=none',
-    '-N1',
-    '-n1',
-    `-c${place.part.cpus}`,
-    `-w${hostOf(place.part)}`,
-    '-Jssh',
+    ...stepIn(place, isTerminal),
+    ...(/[Nfn]/.test(flags) ? ['--input=none'] : []),
+    ...(agent ? [`--export=ALL,SSH_AUTH_SOCK=${agent}`] : []),
+    `--chdir=${env.HOME ?? '/'}`,
   ];
-  const streams = [...(isTerminal ? ['--pty'] : []), ...(flags.includes('n') ? ['--input=none'] : [])];
-  const shell = [env.SHELL ?? '/bin/sh', ...(command === '' ? ['-l'] : ['-c', command])];
-  return ['exec', '/.drvs/bin/slurm/srun', ...step, ...streams, `--chdir=${env.HOME ?? '/'}`, ...shell];
+  const shell = flags.includes('N') ? [] : [env.SHELL ?? '/bin/sh', ...(command ? ['-c', command] : ['-l'])];
+  if (ports.length === 0 && !/[Nf]/.test(flags)) return ['exec', SRUN, ...step, ...shell];
+  const background = flags.includes('f') ? (flags.includes('N') ? 'fq' : 'f') : '';
+  const mode = `-${requiresForwards ? 'e' : ''}${background}`;
+  const end = (side: Forward['side'], peer: number): string[] => [
+    ...[TUNNEL, side, mode, addressOf(peer), `${ports.length}`],
+    ...ports.flatMap((each) => [each.side, ...each.from, ...each.to]),
+  ];
+  return ['exec', ...end('L', place.part.pid), SRUN, ...step, ...end('R', pid), ...shell];
 };
 
-function readArguments(args: readonly string[]): { host: string; flags: string; command: string } {
-  const rest = [...args];
-  let [host, flags]: [string | undefined, string] = [undefined, ''];
-  while (rest.length > 0 && (host === undefined || rest[0]!.startsWith('-'))) {
-    const word = rest.shift()!;
-    if (!word.startsWith('-')) host = word.replace(/^.*@/, '');
-    for (let at = 1; word.startsWith('-') && at < word.length; at++) {
-      flags += word[at];
-      if (!OPTIONS_WITH_VALUE.includes(word[at]!)) continue;
-      if (at === word.length - 1) rest.shift();
-      break;
-    }
-  }
-  return { host: host ?? '', flags, command: rest.join(' ') };
+export const jobHostsOf = (deps: () => SlurmDeps): JobHosts => ({
+  tasksAt: (user, host) =>
+    jobPlacesAt(deps(), user, host).flatMap(({ part }) => deps().table.find(part.pid) ?? []),
+  sessionAt(user, host, { argv: [name, ...args], env, ...session }): Command {
+    const [place] = placesToEnter(deps(), user, host);
+    if (place === undefined)
+      throw new DrvsError('NotFound', msg`you have no running job on ${host}`, {
+        hint: '`squeue --me` lists your jobs and their nodes.',
+      });
+    const shell = env.SHELL ?? deps().launcher.defaultEnvironment(user).SHELL!;
+    const step = [...stepIn(place, !!session.terminal), `--export=ALL,SHELL=${shell}`];
+    // The login task runs $SHELL.
+    return { ...session, argv: [name!, ...step, shell, ...args], env: { ...env, SHELL: SRUN } };
+  },
+});
+
+const refusal = (text: string): JobError => new JobError(text, { exitCode: 255 });
+
+/** The jobs of `drvs run` and of applications take no steps, so they come last. */
+function placesToEnter(deps: SlurmDeps, user: string, host: string): JobPlace[] {
+  const rank = ({ job }: JobPlace): number => Number(deps.jobs.table.submissionOf(job).kind === 'run');
+  return jobPlacesAt(deps, user, host).sort((a, b) => rank(a) - rank(b));
 }
+
+/** The options of `srun`. */
+const stepIn = ({ job, part }: JobPlace, isTerminal: boolean): string[] => [
+  ...[`--jobid=${job.id}`, '--overlap', '--mpi=none', '-N1', '-n1'],
+  ...[`-c${part.cpus}`, `-w${hostOf(part)}`, `-J${SSH_STEP}`],
+  ...(isTerminal ? ['--pty'] : []),
+];

@@ -1,7 +1,7 @@
 /** While its ranks run, `srun` keeps a request waiting for signals. It repeats that with their statuses when they have ended. */
 import { SIGKILL, signalByNumber } from '../../processes/signals.js';
 import { type Actions, ask } from '../jobs/actions.js';
-import type { Exit, Step } from '../jobs/job-record.js';
+import { type Exit, SSH_STEP, type Step } from '../jobs/job-record.js';
 import { formatIndexes } from '../jobs/ranges.js';
 import type { SlurmDeps } from './invocation.js';
 
@@ -48,6 +48,7 @@ const shellCodeOf = ({ code, signal }: Exit): number => (signal ? 128 + signal :
 
 /** An MPI launcher reports them itself. */
 function failuresOf(exits: readonly Exit[], step: Step | undefined): string {
+  if (step?.name === SSH_STEP && step.isOverlapping) return '';
   const failed = step?.isMpi ? [] : [...exits.keys()].filter((rank) => shellCodeOf(exits[rank]!) !== 0);
   const groups = Map.groupBy(failed, (rank) => {
     const { code, signal } = exits[rank]!;

@@ -19,6 +19,7 @@ const GUEST_COMMANDS = [
   'drvs-login',
   'drvs-terminal',
   'drvs-shell',
+  'drvs-tunnel',
 ];
 /** In a folder of their own, which comes early in the PATH: the image may have programs of these names. */
 const OVERRIDES = [

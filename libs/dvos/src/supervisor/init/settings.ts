@@ -89,6 +89,8 @@ export function writeGuestSettings(
     ...(disk && { disk: `${disk.limitBytes} ${disk.usedBytes}\n` }),
     'openmpi.conf': OPEN_MPI,
     hostfile: listed.map((node) => `${node.name} slots=${slotsOf(node)}\n`).join(''),
+    // For the `ssh` of main.c. A node that is being drained may still run jobs.
+    nodes: nodes.map(({ name }) => `${name}\n`).join(''),
     sshloginfile: listed.map((node) => `${slotsOf(node)}/${node.name}\n`).join(''),
   };
   for (const [name, text] of Object.entries(files)) replaceSetting(join(folder, name), text);

@@ -3,14 +3,18 @@ import {
   APPLICATIONS_FOLDER,
   DrvsError,
   homeOf,
+  isSession,
+  type JobHost,
   msg,
   type RpcContext,
+  type SessionTarget,
   STREAM_ABANDONED_MS,
   type StreamTarget,
   withBody,
 } from '@drvs/contracts';
 import { fitsShare, withReserve } from '../../driver/fair-share.js';
 import type { OptionalMethods } from '../../driver/methods.js';
+import { type Command, encodeCommand } from '../init/command.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
 import type { TaskPorts } from '../network/task-ports.js';
 import { taskRightsOf } from '../people/rights.js';
@@ -39,7 +43,7 @@ interface Route {
 }
 
 type InteractiveDeps = Parts<
-  'slice' | 'uploads' | 'isHolding' | 'copySftpServer' | 'connections' | 'memory'
+  'slice' | 'uploads' | 'isHolding' | 'copySftpServer' | 'connections' | 'memory' | 'jobHosts'
 > &
   LoginDeps &
   ApplicationDeps;
@@ -146,17 +150,7 @@ export class Interactive {
     // A repeated call must not run a command twice.
     const earlier = this.deps.connections.find(name);
     if (earlier && (await this.#connects(earlier, signal))) return this.deps.connections.taskOf(earlier)?.pid;
-    // The login task may be older than the current version of the software environment.
-    const command =
-      target.kind === 'session' &&
-      (await sessionCommand(
-        () => this.#installSftpServer(),
-        {
-          ...target,
-          env: { ...this.deps.launcher.softwareEnvironment(target.user), ...target.env },
-        },
-        homeOf(this.deps.people.accountOf(target.user)),
-      ));
+    const command = isSession(target) && encodeCommand(await this.#commandOf(target));
     for (const { task, addresses, port } of await this.#routesTo(target, isLimited, signal)) {
       for (const address of addresses) {
         const greeting = command && sessionGreeting(task, command);
@@ -176,7 +170,26 @@ export class Interactive {
       }
     }
     if (target.kind === 'application') this.#applications.requireNotKilled(target.name, target.user);
-    throw refusalOf(target);
+    throw refusalOf(target, target.kind === 'job' ? this.#jobHostOf(target) : undefined);
+  }
+
+  async #commandOf(target: SessionTarget): Promise<Command> {
+    const { launcher, people, jobHosts } = this.deps;
+    // The login task may be older than the current version of the software environment.
+    const env = { ...launcher.softwareEnvironment(target.user), ...target.env };
+    const home = homeOf(people.accountOf(target.user));
+    const command = await sessionCommand(() => this.#installSftpServer(), { ...target, env }, home);
+    if (target.kind === 'session') return command;
+    if (jobHosts === undefined) throw streamEnded();
+    return jobHosts.sessionAt(target.user, target.host, command);
+  }
+
+  #jobHostOf({ user, host }: { user: string; host: string }): JobHost | undefined {
+    const { jobHosts, places } = this.deps;
+    const [task] = jobHosts?.tasksAt(user, host) ?? [];
+    if (task) return { name: `task-${task.pid}`, hasJob: true };
+    const isNode = jobHosts && places.all().some(({ nodeName }) => nodeName === host);
+    return isNode ? { name: host, hasJob: false } : undefined;
   }
 
   async #connects(channel: ResumableChannel, signal: AbortSignal): Promise<boolean> {
@@ -215,6 +228,14 @@ export class Interactive {
         .filter((task) => places.isUp(task.index) || this.ports.hasServed(task, target.port))
         .map((task) => routeTo(task, target.port));
     }
+    if (target.kind === 'job') {
+      const tasks = this.deps.jobHosts?.tasksAt(target.user, target.host) ?? [];
+      const rank = ({ pid }: Task): number => (pid === target.preferredPid ? 0 : 1);
+      return tasks
+        .filter((task) => isReachable(task) && (places.isUp(task.index) || rank(task) === 0))
+        .sort((a, b) => rank(a) - rank(b))
+        .map((task) => routeTo(task, target.port));
+    }
     if (target.kind === 'port') {
       const own = this.logins.find({ user: target.user, isLimited });
       const rank = (task: Task): number => (task === own ? 0 : task.record.user === target.user ? 1 : 2);
@@ -233,9 +254,9 @@ export class Interactive {
   }
 }
 
-function refusalOf(target: StreamTarget): DrvsError {
-  const details = { reason: 'refused' };
-  if (target.kind === 'session') return streamEnded();
+function refusalOf(target: StreamTarget, jobHost?: JobHost): DrvsError {
+  const details = { reason: 'refused', ...(jobHost && { jobHost }) };
+  if (isSession(target)) return streamEnded();
   if (target.kind === 'application') return notRunning(target.name);
   return new DrvsError('NotFound', msg`nothing accepts connections on port ${target.port}`, {
     hint: 'Start the server first, and check its port.',

@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, LoginFrame, loginFrame, msg, type StreamTarget } from '@drvs/contracts';
+import { DrvsError, LoginFrame, loginFrame, msg, type SessionTarget } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { encodeCommand } from '../init/command.js';
+import type { Command } from '../init/command.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import { isListening } from './listening.js';
@@ -113,21 +113,21 @@ export async function askIdleLoginToLeave({ record, session, changes }: Task): P
 /** What a session runs. The login task replaces the first argument with $SHELL. */
 export async function sessionCommand(
   installSftpServer: () => Promise<string>,
-  { command, subsystem, env, terminal }: Extract<StreamTarget, { kind: 'session' }>,
+  { command, subsystem, env, terminal }: SessionTarget,
   home = '/home',
-): Promise<Uint8Array> {
+): Promise<Command> {
   const common = { cwd: home, stdin: true };
   if (subsystem === undefined) {
     const argv = command === undefined ? ['shell', '-l'] : ['shell', '-c', command];
-    return encodeCommand({ ...common, argv, env, terminal });
+    return { ...common, argv, env, terminal };
   }
   // With the loader as its shell, a login task of any release starts the server, and needs nothing of the image.
   const folder = await installSftpServer();
-  return encodeCommand({
+  return {
     ...common,
     argv: ['shell', '--library-path', folder, `${folder}/sftp-server`, '-e'],
     env: { SHELL: `${folder}/ld.so`, LD_PRELOAD: `${folder}/preload.so ${folder}/df-preload.so` },
-  });
+  };
 }
 
 /** The frames that begin a session. */

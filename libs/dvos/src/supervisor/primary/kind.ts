@@ -8,6 +8,14 @@ import type { Places } from './places.js';
 import type { Task, TaskRequest } from './task.js';
 import type { Term, TermOptions } from './term.js';
 
+/** The host names under which a person reaches their own running jobs. */
+export interface JobHosts {
+  /** In the order in which they are tried. */
+  tasksAt(user: string, host: string): Task[];
+  /** Makes a session of the login task run in the job. @throws DrvsError NotFound */
+  sessionAt(user: string, host: string, session: Command): Command;
+}
+
 /** What the shared parts of a primary ask of its kind. They call none of it while they are being assembled. */
 export interface TaskKind {
   readonly places: Places;
@@ -32,6 +40,7 @@ export interface TaskKind {
   queueRun(task: Task, request: TaskRequest, command: Command): Promise<void>;
   /** The job of a task that has one. */
   jobOf?(task: Task): JobRow | undefined;
+  readonly jobHosts?: JobHosts;
   /** Cancels that job, which ends the task. */
   cancelJobOf?(task: Task, detail: string): void;
   /** Continues a lost task from its checkpoint. */
