@@ -5,6 +5,7 @@
 #include "job.h"
 
 #include <limits.h>
+#include <stdarg.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -19,6 +20,13 @@ static char *take(void) {
 
 static void skip(int count) {
   while (count-- > 0) take();
+}
+
+void actions_say(const char *format, ...) {
+  va_list arguments;
+  va_start(arguments, format);
+  vdprintf(message_fd, format, arguments);
+  va_end(arguments);
 }
 
 static void print(int fd) {
@@ -44,11 +52,17 @@ static void set_aside(const char *path, const char *suffix) {
   close(fd);
 }
 
+static bool is_older(const char *path, long long time_ms) {
+  struct stat file;
+  return stat(path, &file) == 0 && file.st_mtim.tv_sec * 1000LL + file.st_mtim.tv_nsec / 1000000 < time_ms;
+}
+
 static void redirect(void) {
   int stream = atoi(take());
   const char *mode = take(), *path = take();
   if (message_fd == STDERR) message_fd = fcntl(STDERR, F_DUPFD_CLOEXEC, STREAMS);
   if (*mode == 'k') set_aside(path, mode + 1);
+  if (*mode == 't' && mode[1] && is_older(path, atoll(mode + 1))) set_aside(path, strchrnul(mode, '.'));
   int fd = open(path, *mode == 'r' ? O_RDONLY : O_WRONLY | O_CREAT | O_APPEND | (*mode == 't' ? O_TRUNC : 0), 0666);
   if (fd < 0) fail(1, "error: cannot open %s: %m", path);
   dup2(fd, stream);
@@ -94,6 +108,9 @@ static _Noreturn void continue_on_host(void) {
 static _Noreturn void execute_rest(void) {
   char **arguments = next;
   signal(SIGPIPE, SIG_DFL);
+  char pid[16];
+  snprintf(pid, sizeof pid, "%d", getpid());
+  if (!*(getenv("SLURM_TASK_PID") ?: "-")) setenv("SLURM_TASK_PID", pid, 1);
   execvp(take(), arguments);
   int error = errno;
   bool lacks_interpreter = error == ENOENT && strchr(*arguments, '/') && access(*arguments, F_OK) == 0;
@@ -138,6 +155,7 @@ void actions_run(char **words) {
     else if IS("common") return;
     else if IS("raw") ranks_use_raw_terminal();
     else if IS("kill-on-failure") ranks_kill_on_failure();
+    else if IS("wait") ranks_limit_wait(atoi(take()));
     else if IS("signal") ranks_signal(atoi(take()), true);
     else if IS("signal-launcher") ranks_signal(atoi(take()), false);
     else if IS("on") continue_on_host();

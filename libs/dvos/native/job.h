@@ -9,15 +9,27 @@ void slurm_forget(void);
 
 /* actions.c */
 void actions_run(char **words);
+/* Prints to the standard error that the command began with. */
+void actions_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* mpi-rank.c */
 _Noreturn void mpi_rank_main(char **command);
 
+/* mpi-server.c */
+void mpi_open(void);
+void mpi_become_rank(int rank);
+/* Returns the wait status that counts. */
+int mpi_rank_ended(int rank, int status);
+/* Returns true when it has given up ranks that wait for another one. Unless they will be killed, it disconnects them. */
+bool mpi_watch(bool will_kill);
+
 /* ranks.c */
+enum { MAX_RANKS = 1024 };
 bool ranks_fork(const char *label);
 void ranks_signal(int number, bool with_descendants);
 void ranks_use_raw_terminal(void);
 void ranks_kill_on_failure(void);
+void ranks_limit_wait(int seconds);
 /* Once, when all have ended: their wait statuses, separated by spaces. Otherwise NULL. */
 const char *ranks_watch(void);
 

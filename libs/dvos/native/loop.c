@@ -3,8 +3,8 @@
 
 #include <time.h>
 
-/* Three for each rank of a step, and a few more. */
-enum { MAX_WATCHES = 3200 };
+/* Four for each rank of a step, and some more. */
+enum { MAX_WATCHES = 4500 };
 
 static struct pollfd watched[MAX_WATCHES];
 static struct {

@@ -1,4 +1,4 @@
-/* Open MPI starts each rank through this, which gives the rank its part of the task's CPUs and memory. */
+/* An mpirun starts each rank through this, which gives the rank its part of the task's CPUs and memory. */
 #include "job.h"
 
 #define TEXT_BYTES 128
@@ -11,7 +11,6 @@ static const struct {
     {"OMP_NUM_THREADS", "%lld"},
     {"GOMAXPROCS", "%lld"},
     {"RAYON_NUM_THREADS", "%lld"},
-    {"JAVA_TOOL_OPTIONS", "-XX:ActiveProcessorCount=%lld -XX:MaxRAM=%lld"},
 };
 
 /* A variable that the user has changed stays. */
@@ -33,7 +32,7 @@ static void execute_in(const char *folder, char **command) {
 }
 
 _Noreturn void mpi_rank_main(char **command) {
-  divide_share(atoi(getenv("OMPI_COMM_WORLD_LOCAL_SIZE") ?: "1"));
+  divide_share(atoi(getenv("OMPI_COMM_WORLD_LOCAL_SIZE") ?: getenv("MPI_LOCALNRANKS") ?: "1"));
   /* mpirun looks for a bare name in its --path, in the PATH, and in the working directory. */
   bool is_bare = !strchr(*command, '/');
   char *folders = strdup(getenv("OMPI_exec_path") ?: "");

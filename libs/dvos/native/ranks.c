@@ -8,8 +8,6 @@
 #include <sys/wait.h>
 #include <termios.h>
 
-enum { MAX_RANKS = 1024 };
-
 typedef struct {
   int from, to;
   const char *label;
@@ -27,6 +25,8 @@ typedef struct {
 static Rank ranks[MAX_RANKS], *top = ranks;
 static int signal_fd, running;
 static bool kills_on_failure, is_raw, is_input_ended, is_reported;
+/* `--wait`: how long the ranks may outlast the first that ends, and when that time is over. 0: no limit. */
+static int64_t wait_ms, wait_end_ms;
 static struct termios saved_modes;
 /* What some rank has not read yet. It ends at the offset `input_end`. */
 static Buffer input;
@@ -35,6 +35,8 @@ static uint64_t input_end;
 #define EACH(rank) (Rank *rank = ranks; rank < top; rank++)
 
 void ranks_kill_on_failure(void) { kills_on_failure = true; }
+
+void ranks_limit_wait(int seconds) { wait_ms = 1000LL * seconds; }
 
 void ranks_use_raw_terminal(void) {
   if (!(is_raw = tcgetattr(STDIN, &saved_modes) == 0)) return;
@@ -50,6 +52,7 @@ static void become_rank(void) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   slurm_forget();
   close(signal_fd);
+  mpi_become_rank(top - ranks - 1);
   /* A rank on another node is relayed without an exec. */
   for EACH(rank) {
     close_fd(&rank->input_fd);
@@ -64,6 +67,7 @@ static void become_rank(void) {
 bool ranks_fork(const char *label) {
   if (top == ranks + MAX_RANKS) fail(1, "error: too many tasks");
   if (top == ranks) signal_fd = open_signal_fd((int[]){SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGTTIN, 0});
+  if (top == ranks) mpi_open();
   signal(SIGPIPE, SIG_IGN);
   Rank *rank = top++;
   *rank = (Rank){.input_fd = -1, .outputs = {{.from = -1, .to = -1}, {.from = -1, .to = -1}}};
@@ -187,13 +191,27 @@ static void take_signal(void *unused) {
     if (rank->pid == 0 || waitpid(rank->pid, &rank->status, WNOHANG) <= 0) continue;
     rank->pid = 0;
     running--;
+    rank->status = mpi_rank_ended(rank - ranks, rank->status);
     if (rank->status != 0 && kills_on_failure) ranks_signal(SIGKILL, true);
   }
+}
+
+static void watch_wait_limit(void) {
+  if (!wait_ms || running == top - ranks) return;
+  if (!wait_end_ms) wait_end_ms = now_ms() + wait_ms;
+  if (now_ms() < wait_end_ms) return loop_wake_at(wait_end_ms);
+  actions_say("srun: First task exited %ds ago\n", (int)(wait_ms / 1000));
+  ranks_signal(SIGKILL, true);
+  wait_ms = 0;
 }
 
 const char *ranks_watch(void) {
   if (top == ranks || is_reported) return NULL;
   if (running > 0) {
+    /* Of several ranks, only those of `--pty` have no label. That shell stays, and its user ends the program. */
+    bool may_kill = ranks->outputs->label;
+    if (mpi_watch(may_kill) && may_kill) ranks_signal(SIGKILL, true);
+    watch_wait_limit();
     watch_input();
     loop_watch(signal_fd, POLLIN, take_signal, NULL);
     for EACH(rank) {

@@ -152,10 +152,7 @@ export function drainTests() {
       'an MPI job finishes',
       async () => {
         cpSync(`${ROOT}/test/support/mpi-squares.c`, `${home}/ring.c`);
-        const id = await submit(
-          '-N 3',
-          `mpicc -o ring ring.c; touch ring.on; srun --mpi=pmix ./ring 1 1000 ring.on`,
-        );
+        const id = await submit('-N 3', `mpicc -o ring ring.c; touch ring.on; srun ./ring 1 1000 ring.on`);
         await untilPrinted(id, 'running on 3 ranks');
         for (const { node } of (await tasks()).slice(0, 2)) await drain(node);
         rmSync(`${home}/ring.on`);

@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
 import { labTestWith } from '../../support/lab.js';
+import { testWith } from '../../support/requirements.js';
 import { ROOT } from '../../support/stack.js';
 import { SLOW_MS, stack, succeeded } from '../linux-cluster/lab.js';
 import { bash, completed, home, submit, untilEmpty } from './queue.js';
@@ -20,6 +22,18 @@ for awaited, keys in [(b"$ ", b"sh -c 'stty size; exec sleep 3000'\\r"), (b"40 1
         screen += os.read(terminal, 999)
     os.write(terminal, keys)
 print(os.waitstatus_to_exitcode(os.wait()[1]))`;
+
+/** Speaks PMI-1 as MPICH does, and prints its rank, the size, the hosts' layout and what its neighbour has published. */
+const PMI_CLIENT = `
+ask() { echo "cmd=$*" >&3; read -r answer <&3; }
+exec 3<>/dev/tcp/$(tr : / <<<$PMI_PORT)
+ask initack pmiid=$PMI_ID; read size <&3; read rank <&3; read <&3
+size=$(cut -d= -f3 <<<$size) rank=$(cut -d= -f3 <<<$rank)
+ask put kvsname=x key=card$rank value=of$rank; ask barrier_in
+ask get kvsname=x key=card$(((rank + 1) % size)); card=$answer
+ask get kvsname=x key=PMI_process_mapping
+echo $rank/$size $(sed 's/.*value=//' <<<$answer) $(sed 's/.*value=//' <<<$card)
+ask finalize`;
 
 export function stepTests() {
   test('ranks run on the hosts of the node list, and each gets all the input', async () => {
@@ -63,6 +77,52 @@ export function stepTests() {
     const script =
       'srun -H true 2>said & until [ -s said ]; do sleep 0.1; done; kill $!; while squeue -h | grep -q .; do sleep 0.3; done; cat said';
     expect((await bash(script)).stdout).toMatch(/^srun: job \d+ queued and waiting for resources\n$/);
+  });
+
+  testWith('openmpi')(
+    'a program behind a wrapper has all ranks, and does not wait for one that has ended',
+    async () => {
+      execFileSync('/usr/bin/mpicc', ['-o', `${home}/squares`, `${ROOT}/test/support/mpi-squares.c`]);
+      const id = await submit(
+        '-N 2 -n 3',
+        `srun sh -c './squares 1 10; ./squares 1 10' | grep -v numbers
+      srun -n 2 sh -c '[ $SLURM_PROCID = 1 ] || exec ./squares 1 10'; echo $?`,
+      );
+      expect(await completed(id)).toMatch(
+        /^(running on 3 ranks\n){2}srun: error: task 1 has ended, and other tasks wait for it in MPI.*\n.*\n137\n$/,
+      );
+    },
+  );
+
+  test('a step serves PMI, has Slurm’s variables, and ends as --wait says', async () => {
+    writeFileSync(`${home}/pmi.sh`, PMI_CLIENT);
+    const id = await submit(
+      '-N 2 --ntasks-per-node=2 -t 10',
+      `srun bash pmi.sh | sort
+      srun sh -c 'echo $SLURM_GTIDS $((SLURM_TASK_PID - $$)) $((SLURM_JOB_END_TIME - SLURM_JOB_START_TIME))' | sort -u
+      [ $(srun -n 1 -N 1 -r 1 printenv SLURM_LAUNCH_NODE_IPADDR) = $(hostname -i) ] || echo other address
+      srun --wait=1 sh -c '[ $SLURM_PROCID = 0 ] || exec sleep 3000' 2>/dev/null; echo $?`,
+    );
+    const ranks = [0, 1, 2, 3].map((rank) => `${rank}/4 (vector,(0,2,2)) of${(rank + 1) % 4}\n`);
+    expect(await completed(id)).toBe(`${ranks.join('')}0,1 0 600\n2,3 0 600\n137\n`);
+  });
+
+  testWith('java')('the JVM sizes itself for its rank, and says nothing about it', async () => {
+    const id = await submit(
+      '-n 2 --mem=600',
+      `srun -c 1 java -Xlog:gc+init -version 2>&1 | grep -oE 'Picked up|[0-9]+ available|Memory: .*' | sort -u`,
+    );
+    expect(await completed(id)).toBe('1 available\nMemory: 300M\n');
+  });
+
+  test('the output of a requeued job’s step starts afresh, and the earlier run’s stays', async () => {
+    const id = await submit(
+      '-n 1',
+      `for step in 1 2; do srun -o step.txt echo run $SLURM_RESTART_COUNT step $step; done
+      [ -n "$SLURM_RESTART_COUNT" ] || { scontrol requeue $SLURM_JOB_ID; sleep 3000; }`,
+    );
+    await completed(id);
+    expect(await bash('cat step.txt .step.txt.*')).toEqual(succeeded('run 1 step 2\nrun step 2\n'));
   });
 
   labTestWith('openmpi')('the ranks of mpirun share the threads, unless the user sets them', async () => {

@@ -106,6 +106,8 @@ static inline const char *after(const char *text, const char *prefix) {
 /* loader.c */
 void *find_next(const char *name);
 bool is_musl(void);
+/* Whether this code belongs to a library with this file name. */
+bool is_in_library(const void *code, const char *name);
 
 /* files.c */
 struct stat;

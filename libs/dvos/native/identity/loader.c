@@ -15,8 +15,20 @@ enum { OLD_VERSION = 0x8000, MAX_NAME_BYTES = 32 };
 
 bool is_musl(void) { return &_dl_debug_addr != NULL; }
 
+static const struct link_map *first_object(void) { return (is_musl() ? _dl_debug_addr : &_r_debug)->r_map; }
+
+/* An object's dynamic section follows its code. */
+bool is_in_library(const void *code, const char *name) {
+  const struct link_map *object = first_object();
+  while (object && !(object->l_addr <= (ElfW(Addr))code && code < (void *)object->l_ld)) object = object->l_next;
+  for (const char *path = object ? object->l_name : NULL, *rest; path && *path; path++) {
+    if (*path == '/' && (rest = after(path + 1, name)) && !*rest) return true;
+  }
+  return false;
+}
+
 static const struct link_map *own_object(void) {
-  const struct link_map *object = (is_musl() ? _dl_debug_addr : &_r_debug)->r_map;
+  const struct link_map *object = first_object();
   while (object && object->l_ld != _DYNAMIC) object = object->l_next;
   return object;
 }

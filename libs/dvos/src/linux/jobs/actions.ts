@@ -7,15 +7,16 @@
  *     set NAME=VALUE, unset NAME, cd PATH, umask MASK
  *     open STREAM r|a|t PATH    t truncates; merge sends standard error to standard output
  *     open STREAM kSUFFIX PATH  starts the file afresh, and keeps its content as .NAMESUFFIX beside it
+ *     open STREAM tMS.SUFFIX PATH   the same for a file that was last written before that time; truncates any other
  *     append PATH HEX
  *     fork LABEL COUNT SKIP     a child carries out the next COUNT words, and goes on SKIP words later; the parent skips COUNT
  *     common                    the parent stops here, and waits for its children
- *     if-rank RANK COUNT        skips COUNT words in the other ranks of an MPI launcher
- *     raw, kill-on-failure, signal NUMBER, signal-launcher NUMBER     concern the children
+ *     if-rank RANK COUNT        skips COUNT words in the other ranks of an MPI launcher, for a primary of release 0.5.0
+ *     raw, kill-on-failure, wait SECONDS, signal NUMBER, signal-launcher NUMBER     concern the children
  *     on HOST IS_CONSOLE        the rest runs in that task of the job
  *     lend-tmp COUNT PATH…      offers these files to the next container, in which borrow-tmp COUNT PATH… takes them (native/tmp-exchange.c)
  *     container JSON ARGUMENT…  runs the command in a new task (apptainer/container-tasks.ts), and does not return
- *     serve, exec ARGUMENT…     do not return
+ *     serve, exec ARGUMENT…     do not return; exec fills an empty SLURM_TASK_PID
  */
 export type Actions = string[];
 

@@ -9,6 +9,8 @@ import { formatCounts, formatHosts } from './ranges.js';
 export const PARTITION = 'main';
 /** The shared account. */
 export const TASK_USER = 'user';
+/** Slurm expects a job without a limit to end after a year. */
+const UNLIMITED_SECONDS = 365 * 86_400;
 
 export const definedOf = (
   variables: Readonly<Record<string, string | number | undefined>>,
@@ -23,7 +25,8 @@ export function jobEnvironment(
   job: Job,
 ): Record<string, string> {
   const { array, request, partition = PARTITION, account, owner } = jobs.table.submissionOf(job);
-  const { parts, key } = job.run!;
+  const { parts, key, startedAt } = job.run!;
+  const startSeconds = Math.floor(startedAt / 1_000);
   const hosts = formatHosts(parts.map(hostOf));
   return definedOf({
     SLURM_JOB_ID: job.id,
@@ -33,6 +36,8 @@ export function jobEnvironment(
     SLURM_JOB_UID: owner?.uid ?? TASK_UID,
     SLURM_JOB_PARTITION: partition,
     SLURM_JOB_ACCOUNT: account,
+    SLURM_JOB_START_TIME: startSeconds,
+    SLURM_JOB_END_TIME: startSeconds + (job.limitSeconds ?? UNLIMITED_SECONDS),
     SLURM_CLUSTER_NAME: spec().drvmName,
     SLURM_JOB_NODELIST: hosts,
     SLURM_NODELIST: hosts,

@@ -88,6 +88,7 @@ const Step = z.object({
   gpus: z.array(z.array(z.int())).optional(),
   gpusPerRank: z.int().optional(),
   isOverlapping: z.boolean(),
+  /** Release 0.5.0 or an earlier one has started its ranks through `mpirun`. */
   isMpi: z.boolean(),
   startedAt: z.number(),
   /** Its own time limit, in the elapsed time of the job. */

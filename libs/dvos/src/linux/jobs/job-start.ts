@@ -170,6 +170,8 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
     SLURM_NODEID: 0,
     SLURM_PROCID: 0,
     SLURM_LOCALID: 0,
+    SLURM_GTIDS: 0,
+    SLURM_TASK_PID: '',
     ENVIRONMENT: 'BATCH',
     HOSTNAME: hostOf(job.run!.parts[0]!),
     TMPDIR: command.env.TMPDIR ?? '/tmp',

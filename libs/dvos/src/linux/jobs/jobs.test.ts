@@ -587,7 +587,7 @@ describe('on a node with two GPUs', () => {
     const env = { SLURM_JOB_ID: '1', DRVS_JOB_KEY: job.run!.key, DRVS_SHARE: '2 1', OMP_NUM_THREADS: '2' };
     const start = async (options, token) => {
       const args = [...options.split(' '), 'true'];
-      const invocation = { args, env, token, pid: headOf(job).pid, cwd: '/home', contains: () => false };
+      const invocation = { args, env, token, pid: headOf(job).pid, cwd: '/home' };
       const actions = (await srun(deps as never, invocation as never)).join(' ');
       const ranks = actions.matchAll(/OMP_NUM_THREADS=(\d+).*?CUDA_VISIBLE_DEVICES=(\S*)/g);
       return Array.from(ranks, ([, threads, gpus]) => `${threads}:${gpus}`).join(' ');

@@ -3,6 +3,8 @@ import { SIGKILL, SIGTERM } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
 import { elapsedMsOf, type Job, type Step } from './job-record.js';
 
+/** The names of steps that start ranks themselves. */
+export const MPI_LAUNCHER = /^(mpi(run|exec)|hydra_|orted|prted)/;
 const MAX_KEPT_SIGNALS = 16;
 const STEP_KILL_WAIT_MS = 30_000;
 

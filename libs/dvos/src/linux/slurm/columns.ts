@@ -51,15 +51,18 @@ export function columnsOf<Row>(
     };
   };
   const isAll = /^all$/i.test(options.get('Format') ?? '') || options.get('format') === '%all';
-  const long = (isAll ? undefined : options.get('Format'))?.split(',').map((word) => {
-    const [, name, size = `${LONG_FORMAT_WIDTH}`, suffix = ''] = /^([^:]*)(?::(\.?\d*)(.*))?$/s.exec(word)!;
-    return column(
-      name!,
-      fields.find((field) => name && field[1].toLowerCase() === name!.toLowerCase()),
-      size,
-      suffix,
-    );
-  });
+  const long = (isAll ? undefined : options.get('Format'))
+    ?.split(',')
+    .filter(Boolean)
+    .map((word) => {
+      const [, name, size = `${LONG_FORMAT_WIDTH}`, suffix = ''] = /^([^:]*)(?::(\.?\d*)(.*))?$/s.exec(word)!;
+      return column(
+        name!,
+        fields.find((field) => name && field[1].toLowerCase() === name!.toLowerCase()),
+        size,
+        suffix,
+      );
+    });
   // In Slurm's order.
   const all = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ']
     .flatMap((wanted) => (fields.some(([letter]) => letter === wanted) ? `%${wanted}` : []))

@@ -2,26 +2,28 @@
 
 import { signalNamed } from '../../processes/signals.js';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
-import { defaultMemoryPerCpuMiB, nodeNamesOf } from '../jobs/capacity.js';
+import { defaultMemoryPerCpuMiB, jobSlices, nodeNamesOf } from '../jobs/capacity.js';
 import { definedOf, PARTITION } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Dependency, Submission } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { parseDuration, parseInstant } from '../jobs/times.js';
 import type { Invocation, SlurmDeps } from './invocation.js';
-import { REQUEST_OPTIONS, requestOf } from './job-request.js';
+import { applyTresPerTask, REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 
 /** They describe another site, or hardware that a slice does not choose. */
 const WITHOUT_EFFECT = `partition|p= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
   wckey= mcs-label= network= switches= contiguous spread-job use-min-nodes hint= threads-per-core= cores-per-socket= sockets-per-node=
   ntasks-per-core= ntasks-per-socket= extra-node-info|B= core-spec|S= thread-spec= cpu-freq= gpu-freq= mem-bind= gres-flags= acctg-freq=
-  profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env?`;
+  profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env? extra= oom-kill-step?
+  segment= spread-segments consolidate-segments stepmgr resv-ports?`;
 
 export const JOB_OPTIONS = `${REQUEST_OPTIONS} job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
   account|A= mail-type= mail-user= distribution|m= quiet|Q help|h ${WITHOUT_EFFECT}`;
 export const STREAM_OPTIONS = 'output|o= error|e= input|i= open-mode= export=';
-export const REFUSED_JOB_OPTIONS = `bb= bbf= container= deadline= gid= uid= gpu-bind= gpus-per-socket= nodefile|F= priority= reboot x11?`;
+export const REFUSED_JOB_OPTIONS = `bb= bbf= container= container-id= deadline= gid= uid= gpu-bind= gpus-per-socket= mem-update=
+  nodefile|F= priority= reboot resources= runtime= tres-bind= x11?`;
 
 const MAX_TEXT_CHARACTERS = 1_024;
 const MAX_TERMS = 1_000;
@@ -36,6 +38,7 @@ export function newJobOf(
   /** The caller applies `--qos`. */
   appliesQos = false,
 ): NewJob {
+  applyTresPerTask(options);
   const { licenses = [] } = deps.spec().linux?.queue ?? {};
   const ignored = optionsOf(WITHOUT_EFFECT).filter(
     ({ name }) =>
@@ -51,6 +54,7 @@ export function newJobOf(
   const site = {
     nodes: nodeNamesOf(deps),
     defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(deps),
+    mostGpusPerNode: Math.max(0, ...jobSlices(deps).map(({ size }) => size.gpus)),
     licenses: licenses.map(({ name }) => name),
   };
   const request = requestOf(options, site, notices);
@@ -156,6 +160,7 @@ export const optionEnvironment = (
     SLURM_NTASKS_PER_NODE: request.maxRanksPerPart,
     SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),
     SLURM_NTASKS_PER_GPU: options.get('ntasks-per-gpu'),
+    SLURM_CPUS_PER_GPU: options.get('cpus-per-gpu'),
     SLURM_GPUS: options.get('gpus'),
     SLURM_GPUS_PER_NODE: options.get('gpus-per-node'),
     SLURM_GPUS_PER_TASK: options.get('gpus-per-task'),

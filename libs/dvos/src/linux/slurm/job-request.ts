@@ -8,19 +8,20 @@ import { type Options, parsed, parsePositive } from './options.js';
 
 export const MEMORY_OPTIONS = ['mem', 'mem-per-cpu', 'mem-per-gpu'];
 export const REQUEST_OPTIONS = `ntasks|n= nodes|N= ntasks-per-node|tasks-per-node= cpus-per-task|c= mincpus= mem= mem-per-cpu= mem-per-gpu=
-  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= ntasks-per-gpu= tmp= exclusive? nodelist|w= exclude|x=`;
+  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= ntasks-per-gpu= tres-per-task= tmp= exclusive? nodelist|w= exclude|x=`;
 const MAX_PARTS = 256;
 
 export interface Site {
   readonly nodes: readonly string[];
   readonly defaultMemoryPerCpuMiB: number;
+  readonly mostGpusPerNode?: number;
   /** Those that the queue counts. */
   readonly licenses?: readonly string[];
 }
 
 /** @param notices gets one for each wish that means nothing here. @throws JobError */
 export function requestOf(given: Options, site: Site, notices: string[]): JobRequest {
-  const options = withRanksPerGpu(given);
+  const options = withNodesForGpus(withRanksPerGpu(given), site);
   const [nodes, excludedNodes] = ['nodelist', 'exclude'].map((name) => {
     const named = [...new Set(parsed(options, name, parseHosts))];
     const known = named.filter((node) => site.nodes.includes(node));
@@ -68,6 +69,34 @@ function withRanksPerGpu(given: Options): Options {
   return wanted
     ? options.set('ntasks', String(wanted))
     : options.set('gpus', String(Math.ceil(ranks! / perGpu)));
+}
+
+/** `--gpus` is a total. If no node has that many, the job spans the fewest nodes that have. */
+function withNodesForGpus(options: Options, { mostGpusPerNode = 0 }: Site): Options {
+  const total = gpusOf(new Map([...options].filter(([name]) => name === 'gpus')), { minParts: 1 }, []).gpus;
+  const { minParts } = shapeOf(options, 1);
+  const { gpus = 0 } = gpusOf(options, { minParts }, []);
+  if (!total || !mostGpusPerNode || gpus <= mostGpusPerNode || gpus !== Math.ceil(total / minParts))
+    return options;
+  const least = Math.ceil(total / mostGpusPerNode);
+  const most = Math.min(
+    parsed(options, 'nodes', parseNodeCount)?.[1] ?? MAX_PARTS,
+    parsed(options, 'ntasks', parsePositive) ?? MAX_PARTS,
+  );
+  return least > most ? options : new Map(options).set('nodes', String(least));
+}
+
+/** Sets the options that `--tres-per-task=cpu=4,gres/gpu=1` stands for. @throws JobError */
+export function applyTresPerTask(options: Options): void {
+  for (const word of options.get('tres-per-task')?.split(',') ?? []) {
+    const [, cpus, gpus] = /^(?:cpu[=:](\d+)|gres[/:]gpu[=:](.+))$/.exec(word) ?? [];
+    const [name, value] = cpus ? ['cpus-per-task', cpus] : ['gpus-per-task', gpus?.replace('=', ':')];
+    if (value === undefined)
+      throw new JobError('Invalid --tres-per-task specification: DRVS supports cpu=COUNT and gres/gpu=COUNT');
+    if ((options.get(name) ?? value) !== value)
+      throw new JobError(`--tres-per-task and --${name} disagree. Give only one of them.`);
+    options.set(name, value);
+  }
 }
 
 export function parseScratch(text: string): number | null {

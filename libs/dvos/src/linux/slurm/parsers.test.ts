@@ -7,24 +7,51 @@ import { formatDuration, formatInstant, parseDuration, parseInstant } from '../j
 import { columnsOf } from './columns.js';
 import { readInvocation } from './guest-request.js';
 import { JOB_OPTIONS, parseDependency } from './job-options.js';
-import { REQUEST_OPTIONS, requestOf } from './job-request.js';
+import { applyTresPerTask, REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { OptionReader, optionsOf } from './options.js';
 import { directivesOf } from './script.js';
 
 const SEEDED = { seed: 1, numRuns: 500 };
 const reader = new OptionReader('', JOB_OPTIONS);
 const requested = (words) =>
-  requestOf(reader.read(words).options, { nodes: ['n1', 'n2'], defaultMemoryPerCpuMiB: 100 }, []);
+  requestOf(
+    reader.read(words).options,
+    { nodes: ['n1', 'n2'], defaultMemoryPerCpuMiB: 100, mostGpusPerNode: 4 },
+    [],
+  );
 
 test.each([
   ['-N2 --ntasks-per-node 3 --mem=2gb', { ranks: 6, minParts: 2, maxParts: 2, memoryMiB: 2_048 }],
   ['-n 5 --tasks-per-node=2', { ranks: 5, minParts: 3, memoryPerCpuMiB: 100 }],
   ['-N 4 -n 2', { ranks: 2, minParts: 2, maxParts: 2 }],
   ['--gres=gpu:a100:2 --cpus-per-gpu=3 --mem-per-gpu=1G', { gpus: 2, cpusPerRank: 6, memoryMiB: 2_048 }],
+  ['--ntasks=8 --gpus=8', { ranks: 8, minParts: 2, maxParts: 2, gpus: 4 }],
+  ['--gpus=6', { ranks: 2, minParts: 2, gpus: 3 }],
+  ['--ntasks=8 --gpus=4', { minParts: 1, maxParts: 1, gpus: 4 }],
+  ['-N1 --gpus=8', { maxParts: 1, gpus: 8 }],
   ['--gres=gpu', { gpus: 1 }],
   ['--gres=gpu:v100', { gpus: 1 }],
   ['-w n[1-3] --mem=0', { nodes: ['n1', 'n2'], minParts: 2, memoryMiB: undefined }],
 ])('%s', (line, request) => expect(requested(line.split(' '))).toMatchObject(request));
+
+test('--tres-per-task stands for other options', () => {
+  const expanded = (line: string) => {
+    const { options } = reader.read(line.split(' '));
+    applyTresPerTask(options);
+    return Object.fromEntries(options);
+  };
+  expect(expanded('--tres-per-task=cpu=4,gres/gpu:a100=2')).toMatchObject({
+    'cpus-per-task': '4',
+    'gpus-per-task': 'a100:2',
+  });
+  expect(() => expanded('-c2 --tres-per-task=cpu=4')).toThrow('disagree');
+  expect(() => expanded('--tres-per-task=license/x=1')).toThrow('Invalid');
+});
+
+test('a long format may end with a comma', () =>
+  expect(columnsOf([['i', 'JobID', '', () => 1]], new Map([['Format', 'JobID:|,']]), '')).toMatchObject([
+    { suffix: '|' },
+  ]));
 
 test.each([
   ['90', 5_400],

@@ -6,6 +6,7 @@ import { filesOf } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
 import { hasEnded, hostOf, type Job } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
+import { isLauncherVariable } from '../jobs/mpi-variables.js';
 import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/ranges.js';
 import { useHostFile } from './host-file.js';
 import { type Invocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
@@ -201,7 +202,19 @@ function ownVariablesOf(env: Invocation['env']): Record<string, string> {
   const share = unchangedShareVariables(env);
   const isOfJob = (name: string): boolean =>
     'DRVS_JOB_KEY' in env && /^(SLURMD?_|DRVS_JOB_|CUDA_VISIBLE_DEVICES$)/.test(name);
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !share.includes(name) && !isOfJob(name)));
+  // A task that an earlier release started has the size of its slice there.
+  if (
+    /^-XX:ActiveProcessorCount=(\d+) -XX:MaxRAM=(\d+)$/
+      .exec(env.JAVA_TOOL_OPTIONS ?? '')
+      ?.slice(1)
+      .join(' ') === (env.DRVS_SHARE ?? null)
+  )
+    share.push('JAVA_TOOL_OPTIONS');
+  return Object.fromEntries(
+    Object.entries(env).filter(
+      ([name]) => !share.includes(name) && !isOfJob(name) && !isLauncherVariable(name),
+    ),
+  );
 }
 
 function makeArray({ submission, job }: NewJob, text: string): void {

@@ -80,7 +80,7 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['U', 'UserID', 'UID', uidOf],
   ['d', 'MinTmpDisk', 'MIN_TMP_DISK', ({ submission }) => formatMiB(submission.request.scratchMiB ?? 0)],
   ['n', 'ReqNodes', 'REQ_NODES', ({ submission }) => formatHosts(submission.request.nodes ?? [])],
-  ['x', '', 'EXC_NODES', ({ submission }) => formatHosts(submission.request.excludedNodes ?? [])],
+  ['x', 'ExcNodes', 'EXC_NODES', ({ submission }) => formatHosts(submission.request.excludedNodes ?? [])],
   [
     'h',
     'OverSubscribe',

@@ -7,7 +7,7 @@ import { type Actions, forkAll, setAll } from '../jobs/actions.js';
 import { jobEnvironment } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
-import { allotmentOf, placeStep, roomsOf, runningSteps, type StepRoom } from '../jobs/steps.js';
+import { allotmentOf, MPI_LAUNCHER, placeStep, roomsOf, runningSteps, type StepRoom } from '../jobs/steps.js';
 import { useHostFile } from './host-file.js';
 import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
@@ -28,10 +28,10 @@ import { stepRequestOf } from './step-request.js';
 
 const SRUN = new OptionReader(
   'srun [OPTION...] COMMAND [ARGUMENT...]',
-  `label|l unbuffered|u pty mpi= kill-on-bad-exit|K? overlap overcommit|O exact relative|r= jobid= cpu-bind|cpu_bind= preserve-env|E
+  `label|l unbuffered|u pty mpi= kill-on-bad-exit|K? wait|W= overlap overcommit|O exact relative|r= jobid= cpu-bind|cpu_bind= preserve-env|E
    disable-status|X quit-on-interrupt external-launcher ${STREAM_OPTIONS} ${JOB_OPTIONS}`,
   {
-    refused: `${REFUSED_JOB_OPTIONS} multi-prog bcast? immediate|I? wait|W= prolog= epilog= task-prolog= task-epilog= het-group= test-only`,
+    refused: `${REFUSED_JOB_OPTIONS} multi-prog bcast? immediate|I? prolog= epilog= task-prolog= task-epilog= het-group= test-only`,
     endsAtOperand: true,
     exitCode: 255,
   },
@@ -43,8 +43,6 @@ const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', `n
 });
 /** When `srun` asks for a job of its own, these describe that job, and its step has all of it. */
 const OF_ALLOCATION = ['exclusive', 'gres', 'gpus', 'gpus-per-node'];
-/** They start the ranks themselves. */
-const MPI_LAUNCHER = /^(mpi(run|exec)|hydra_|orted|prted)/;
 const MAX_RUNNING_STEPS = 256;
 const ANNOUNCE_WAIT_MS = 500;
 
@@ -55,7 +53,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
   if (command.length === 0) throw new JobError('No command given to execute.', { prefix: 'NAME: fatal: ' });
   requireUnicode(invocation.args);
   const id = options.get('jobid') ?? invocation.env.SLURM_JOB_ID;
-  const isMpi = usesMpi(options, command, invocation);
+  const isMpi = servesMpi(options, invocation);
   const hosts = await useHostFile(options, invocation);
   if (hosts && !options.has('ntasks')) options.set('ntasks', String(hosts.length));
   const { job, env } =
@@ -69,17 +67,13 @@ export const srun: SlurmCommand = async (deps, invocation) => {
       job,
       id === undefined ? new Map([...options].filter(([name]) => !OF_ALLOCATION.includes(name))) : options,
       inJob,
-      {
-        name:
-          textOf(options, 'job-name') ??
-          basename(command[0]!)
-            .slice(0, 100)
-            .replace(/\p{Cc}/gu, '?'),
-        isMpi,
-      },
+      textOf(options, 'job-name') ??
+        basename(command[0]!)
+          .slice(0, 100)
+          .replace(/\p{Cc}/gu, '?'),
       hosts,
     );
-    const actions = launchStep(deps, job, step, options, inJob, command);
+    const actions = launchStep(deps, job, step, options, inJob, command, isMpi);
     await storeStep(deps, job, step, invocation);
     return [...enter(env, invocation), ...actions];
   } catch (error) {
@@ -119,20 +113,12 @@ export const salloc: SlurmCommand = async (deps, invocation) => {
 const enter = (env: Record<string, string>, invocation: GuestInvocation): Actions =>
   setAll({ ...jobLauncherEnvironment(invocation.env), ...env });
 
-/** Sites often make PMIx the default. Without a launcher, each rank of an MPI program would think that it is alone. */
-function usesMpi(options: Options, [program, script]: string[], { env, contains }: GuestInvocation): boolean {
+/** Every protocol is served at once, as nothing tells which library a rank will load. */
+function servesMpi(options: Options, { env }: GuestInvocation): boolean {
   const given = new Map([['mpi', options.get('mpi') ?? env.SLURM_MPI_TYPE ?? '']]);
-  const type = parsed(given, 'mpi', (text) =>
-    /^(|none|pmi2|pmix(_v\d)?|openmpi)$/.test(text) ? text : null,
-  );
-  const isLinked = (): boolean =>
-    contains(program!, 'libmpi') || (script?.endsWith('.py') === true && contains(script, 'mpi4py'));
-  if (type === 'none' || MPI_LAUNCHER.test(basename(program!)) || (!type && !isLinked())) return false;
-  if (contains('mpirun', '')) return true;
-  if (!isLinked()) return false;
-  throw new JobError(
-    'DRVS starts MPI programs with the mpirun of their MPI, and there is none in the PATH.\nLoad its module, or use --mpi=none.',
-  );
+  const parseType = (text: string): string | null =>
+    /^(|none|pmi2|pmix(_v\d)?|openmpi)$/.test(text) ? text : null;
+  return parsed(given, 'mpi', parseType) !== 'none';
 }
 
 /** @returns also the variables that a caller outside the job lacks */
@@ -204,7 +190,7 @@ async function stepOf(
   job: Job,
   options: Options,
   invocation: GuestInvocation,
-  fields: Pick<Step, 'name' | 'isMpi'>,
+  name: string,
   hosts: readonly string[] | undefined,
 ): Promise<Step> {
   const run = job.run!;
@@ -212,8 +198,8 @@ async function stepOf(
   const known = run.steps.find((step) => step.token === token);
   if (known) return known;
   const asked = stepRequestOf(job, options, env, hosts);
-  // Only Open MPI's daemons divide their threads among their ranks.
-  if (MPI_LAUNCHER.test(fields.name)) asked.usesAllCpus = ['orted', 'prted'].includes(fields.name);
+  // These daemons divide their threads among their ranks.
+  if (MPI_LAUNCHER.test(name)) asked.usesAllCpus = ['orted', 'prted', 'hydra_pmi_proxy'].includes(name);
   const refuse = (cause: string): JobError =>
     new JobError(`Unable to create step for job ${job.id}: ${cause}`);
   const all = (): StepRoom[] =>
@@ -233,7 +219,7 @@ async function stepOf(
   const inheritsGpus =
     (asked.gpusPerPart ?? asked.gpusPerRank) === undefined &&
     !isOverlapping &&
-    !MPI_LAUNCHER.test(fields.name) &&
+    !MPI_LAUNCHER.test(name) &&
     placeStep(heir, all()) !== null;
   const request = inheritsGpus ? heir : asked;
   const rooms = (): StepRoom[] => (isOverlapping ? all() : roomsOf(job, false));
@@ -247,7 +233,7 @@ async function stepOf(
   const deadlineMs = limitSeconds ? elapsedMsOf(job) + limitSeconds * 1_000 : undefined;
   const step = {
     ...newStep(invocation),
-    ...fields,
+    name,
     number: run.nextStep++,
     ...allotmentOf(request, rooms(), place()!),
     layout: request.layout && [...request.layout],

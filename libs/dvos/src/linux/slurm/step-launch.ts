@@ -1,14 +1,17 @@
-/** The actions with which `srun` starts the ranks of a step: by itself, or through `mpirun`, which also serves PMIx or PMI. */
+/** The actions with which `srun` starts the ranks of a step. */
 import { resolve } from 'node:path/posix';
+import { taskAddress } from '@drvs/contracts';
 import { shareEnvironment, unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
-import { ACTIONS_PROGRAM, type Actions, type Child, forkAll, setAll } from '../jobs/actions.js';
-import { expandPattern, partEnvironment, type RankPlace } from '../jobs/job-environment.js';
+import { type Actions, type Child, forkAll, setAll } from '../jobs/actions.js';
+import { earlierRunSuffix, expandPattern, partEnvironment, type RankPlace } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { hostOf, type Job, type Step } from '../jobs/job-record.js';
+import { isLauncherVariable, mpiServerRequest, UNTIL_SERVED } from '../jobs/mpi-variables.js';
 import { formatCounts, formatHosts } from '../jobs/ranges.js';
+import { MPI_LAUNCHER } from '../jobs/steps.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
-import { type Options, oneOf, parsed } from './options.js';
+import { type Options, oneOf, parseCount, parsed } from './options.js';
 import { askAboutStep } from './step-follow.js';
 
 interface Rank extends RankPlace {
@@ -26,6 +29,7 @@ export function launchStep(
   options: Options,
   invocation: GuestInvocation,
   command: readonly string[],
+  servesMpi: boolean,
 ): Actions {
   const submission = deps.jobs.table.submissionOf(job);
   const ranks = ranksOf(
@@ -41,23 +45,28 @@ export function launchStep(
   )
     throw new JobError('this job takes no steps from outside its first task');
   const isTerminal = options.has('pty');
-  if (isTerminal && ranks.length > 1 && step.isMpi)
-    throw new JobError('--pty with an MPI program is not supported by DRVS');
   const mode = parsed(options, 'open-mode', oneOf('append', 'truncate')) ?? submission.openMode ?? 'truncate';
+  const keeps = mode === 'truncate' && job.restarts ? `${job.run!.startedAt}${earlierRunSuffix(job)}` : '';
   const width = String(ranks.length - 1).length;
   const { env, user } = invocation;
   const kept = exported(options, env, { ...deps.launcher.defaultEnvironment(user), PATH: env.PATH ?? '' });
   const defaults = unchangedShareVariables({ ...env, ...kept });
+  const idsByPart = new Map(
+    [...Map.groupBy(ranks, ({ part }) => part)].map(([part, there]) => [
+      part,
+      there.map(({ rank }) => rank).join(),
+    ]),
+  );
   const children = ranks.map((rank): Child => {
     const expand = (pattern: string): string => expandPattern(pattern, job, submission, rank);
     const isShown = !isTerminal || rank.rank === 0;
     const label = options.has('label')
       ? `${String(rank.rank).padStart(width)}: `
-      : ranks.length > 1 && !step.isMpi
+      : ranks.length > 1
         ? ''
         : null;
     return {
-      before: outputsOf(expand, options, invocation.cwd, mode[0]!),
+      before: outputsOf(expand, options, invocation.cwd, mode[0] + keeps),
       label: isTerminal ? null : label,
       own: [
         ...(isShown
@@ -65,7 +74,8 @@ export function launchStep(
           : ['open', '0', 'r', '/dev/null', 'open', '1', 'a', '/dev/null', 'merge']),
         ...setAll(shareOf(job, step, rank, defaults)),
         ...setAll(rankEnvironment(job, step, rank, submission.request.gpusPerRank)),
-        ...(isRemote(rank) && !step.isMpi ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
+        ...setAll({ SLURM_GTIDS: idsByPart.get(rank.part) }),
+        ...(isRemote(rank) ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
       ],
     };
   });
@@ -80,13 +90,19 @@ export function launchStep(
   const following = askAboutStep('srun', job.id, step.token, 0);
   const killsOnFailure =
     (options.get('kill-on-bad-exit') ?? invocation.env.SLURM_KILL_BAD_EXIT ?? '0') !== '0';
+  const waitSeconds = parsed(options, 'wait', parseCount) ?? parseCount(env.SLURM_WAIT ?? '');
+  const address = taskAddress(deps.table.known(invocation.pid).slot);
+  const hosts = ranks.map(({ host }) => host);
   return [
     ...setAll(stepEnvironment(job, step, options, env, kept)),
+    ...setAll({ SLURM_LAUNCH_NODE_IPADDR: address, SLURM_SRUN_COMM_HOST: address, SLURM_TASK_PID: '' }),
+    ...Object.keys(env).flatMap((name) => (isLauncherVariable(name) ? ['unset', name] : [])),
+    ...setAll(servesMpi ? mpiServerRequest(address, hosts) : {}),
+    ...setAll(servesMpi && ranks.length > 1 && !MPI_LAUNCHER.test(step.name) ? UNTIL_SERVED : {}),
     ...(killsOnFailure ? ['kill-on-failure'] : []),
+    ...(waitSeconds ? ['wait', `${waitSeconds}`] : []),
     ...(isTerminal && isRemote(ranks[0]!) ? ['raw'] : []),
-    ...(step.isMpi
-      ? throughMpirun(ranks, children, isRemote(ranks[0]!), following, run)
-      : forkAll(children, following, run)),
+    ...forkAll(children, following, run),
   ];
 }
 
@@ -107,13 +123,9 @@ function ranksOf(job: Job, step: Step, distribution: string): Rank[] {
   if (step.layout) {
     const byPart = Map.groupBy(ranks, ({ part }) => part);
     const laidOut = step.layout.map((part) => byPart.get(part)!.shift()!);
-    if (step.isMpi && laidOut.some((each, position) => each !== ranks[position]))
-      throw new JobError(
-        'For an MPI program, SLURM_HOSTFILE must list the hosts in blocks, in the order of the job',
-      );
     return laidOut.map((each, rank) => ({ ...each, rank }));
   }
-  if (method === 'cyclic' && !step.isMpi) ranks.sort((a, b) => a.local - b.local);
+  if (method === 'cyclic') ranks.sort((a, b) => a.local - b.local);
   return ranks.map((each, rank) => ({ ...each, rank }));
 }
 
@@ -199,43 +211,4 @@ function rankEnvironment(
     SLURM_LOCALID: local,
     SLURM_NODEID: node,
   };
-}
-
-/** Open MPI and MPICH both take these options. Each rank then picks its own actions. */
-function throughMpirun(
-  ranks: readonly Rank[],
-  children: readonly Child[],
-  isRemote: boolean,
-  following: Actions,
-  run: Actions,
-): Actions {
-  const hosts = [...Map.groupBy(ranks, ({ host }) => host)].map(([host, there]) => `${host}:${there.length}`);
-  const outputs = children.map(({ before = [] }) => before);
-  const hasOneOutput = new Set(outputs.map(String)).size === 1;
-  const picks = children.flatMap(({ label, own }, rank) => {
-    // The launcher has truncated the files.
-    const reopened = hasOneOutput ? [] : outputs[rank]!.map((word) => (word === 't' ? 'a' : word));
-    const actions = [...reopened, ...(label === null ? own : forkAll([{ label, own }], [], []))];
-    return ['if-rank', `${rank}`, `${actions.length}`, ...actions];
-  });
-  const launcher = {
-    before: hasOneOutput ? outputs[0] : outputs.toReversed().flat(),
-    label: null,
-    // The job's own count of tasks per node may be lower than the step's.
-    own: [
-      ...setAll({ OMPI_MCA_rmaps_base_oversubscribe: 1 }),
-      ...(isRemote ? ['on', ranks[0]!.host, '0'] : []),
-    ],
-  };
-  return forkAll([launcher], following, [
-    'exec',
-    'mpirun',
-    '-n',
-    `${ranks.length}`,
-    '-host',
-    hosts.join(','),
-    ACTIONS_PROGRAM,
-    ...picks,
-    ...run,
-  ]);
 }

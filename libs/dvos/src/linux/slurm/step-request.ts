@@ -3,7 +3,7 @@ import { hostOf, type Job } from '../jobs/job-record.js';
 import { parseHosts } from '../jobs/ranges.js';
 import type { StepRequest } from '../jobs/steps.js';
 import type { Invocation } from './invocation.js';
-import { gpusOf, parseNodeCount } from './job-request.js';
+import { applyTresPerTask, gpusOf, parseNodeCount } from './job-request.js';
 import { type Options, parseCount, parsed, parsePositive } from './options.js';
 
 /** As in native/ranks.c. */
@@ -16,6 +16,7 @@ export function stepRequestOf(
   env: Invocation['env'],
   hosts?: readonly string[],
 ): StepRequest {
+  applyTresPerTask(options);
   const { parts } = job.run!;
   const [named, excluded = []] = ['nodelist', 'exclude'].map((name) =>
     parsed(options, name, parseHosts)?.flatMap((host) =>

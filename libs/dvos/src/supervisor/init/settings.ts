@@ -25,7 +25,6 @@ const PRRTE = {
 export const GUEST_ENVIRONMENT = {
   OMPI_MCA_mca_base_param_files: `/home/.openmpi/mca-params.conf,${FOLDER}/openmpi.conf,/etc/openmpi/openmpi-mca-params.conf`,
   ...Object.fromEntries(Object.entries(PRRTE).map(([name, value]) => [`PRTE_MCA_${name}`, value])),
-  PARALLEL_SSH: REMOTE_SHELL,
 };
 
 /** The options of GNU parallel for all nodes of the DRVM, which a stored job may have in its environment. */
@@ -91,7 +90,7 @@ export function writeGuestSettings(
     hostfile: listed.map((node) => `${node.name} slots=${slotsOf(node)}\n`).join(''),
     // For the `ssh` of main.c. A node that is being drained may still run jobs.
     nodes: nodes.map(({ name }) => `${name}\n`).join(''),
-    sshloginfile: listed.map((node) => `${slotsOf(node)}/${node.name}\n`).join(''),
+    sshloginfile: listed.map((node) => `${slotsOf(node)}/${REMOTE_SHELL} ${node.name}\n`).join(''),
   };
   for (const [name, text] of Object.entries(files)) replaceSetting(join(folder, name), text);
 }

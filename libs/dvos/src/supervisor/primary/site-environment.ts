@@ -7,7 +7,8 @@ import type { NodeLoad } from './placement.js';
 
 /**
  * For runtimes that ask the kernel for the node's size. `nproc`, OpenBLAS, MKL and NumExpr fall back on OpenMP's variable, so
- * they also follow a user who sets only that. native/mpi-rank.c has the same list.
+ * they also follow a user who sets only that. native/mpi-rank.c has the same list. The JVM gets `DRVS_SHARE`
+ * through native/identity/share.c.
  */
 export function shareEnvironment(
   slice: Pick<NodeLoad, 'cpuMilli' | 'memoryLimitBytes'> | undefined,
@@ -19,7 +20,6 @@ export function shareEnvironment(
     OMP_NUM_THREADS: cpus,
     GOMAXPROCS: cpus,
     RAYON_NUM_THREADS: cpus,
-    JAVA_TOOL_OPTIONS: `-XX:ActiveProcessorCount=${cpus} -XX:MaxRAM=${slice.memoryLimitBytes}`,
   };
 }
 
