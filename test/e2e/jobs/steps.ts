@@ -109,7 +109,7 @@ export function stepTests() {
 
   testWith('java')('the JVM sizes itself for its rank, and says nothing about it', async () => {
     const id = await submit(
-      '-n 2 --mem=600',
+      '-N 1 -n 2 --mem=600',
       `srun -c 1 java -Xlog:gc+init -version 2>&1 | grep -oE 'Picked up|[0-9]+ available|Memory: .*' | sort -u`,
     );
     expect(await completed(id)).toBe('1 available\nMemory: 300M\n');

@@ -11,7 +11,7 @@ import { copyHostEtc, MAX_FILE_BYTES, MODULE_PROFILES } from './host-etc.js';
 import { IDENTITY_FOLDER, IDENTITY_LIBRARY, PRELOAD_LIST } from './identity-library.js';
 import { makePublicFolder, writeReadable } from './public-files.js';
 
-/** All that tasks see of /sys. MPI and numerical libraries read it. */
+/** All that tasks see of the node's /sys. MPI and numerical libraries read it. */
 export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
 const FOLDERS = ['.drvs/bin', '.drvs/link', 'dev', 'etc/drvs', 'home', 'proc', 'tmp', 'var', CPU_TOPOLOGY];
 
@@ -78,6 +78,7 @@ export async function generateRoot(
   else etc('passwd', systemAccountsOf(image));
   etc('group', accounts('group', image));
   symlinkSync('../tmp', join(root, 'var/tmp'));
+  listInterfaces(root);
   writeReadable(
     join(root, PRELOAD_LIST),
     [...imageLines(image, 'ld.so.preload'), `${IDENTITY_LIBRARY}\n`].join('\n'),
@@ -88,6 +89,15 @@ export async function generateRoot(
   makePublicFolder(join(root, 'etc/profile.d'));
   etc('profile.d/drvs.sh', `PATH=\${DRVS_GPU_NOTICE:+/.drvs/bin/gpu:}/.drvs/bin/slurm:/.drvs/bin:$PATH\n`);
   etc('profile.d/zz-drvs.sh', LOGIN_SETUP);
+}
+
+/** UCX, the default transport of MPICH, looks for the names of network interfaces only here. */
+function listInterfaces(root: string): void {
+  makePublicFolder(join(root, 'sys/class/net'));
+  for (const name of ['eth0', 'lo']) {
+    makePublicFolder(join(root, 'sys/devices/virtual/net', name));
+    symlinkSync(`../../devices/virtual/net/${name}`, join(root, 'sys/class/net', name));
+  }
 }
 
 export const systemAccountsOf = (image: string | null): string => accounts('passwd', image);
