@@ -59,10 +59,7 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
     throw refusal(
       `usage: ${name} ${subcommand} [OPTION...] IMAGE${subcommand === 'exec' ? ' COMMAND...' : ''}`,
     );
-  if (
-    Number(env.OMPI_COMM_WORLD_SIZE ?? env.PMI_SIZE ?? 1) > 1 ||
-    (env.PMIX_RANK !== undefined && Number(env.SLURM_NTASKS ?? 2) > 1)
-  )
+  if (Number(env.OMPI_COMM_WORLD_SIZE ?? env.PMI_SIZE ?? 1) > 1)
     throw refusal(
       'a container cannot be a rank of an MPI launcher outside it',
       'Run mpirun inside the container, or use srun --mpi=none.',
