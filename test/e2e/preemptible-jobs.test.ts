@@ -1,13 +1,14 @@
 // Two departments on one node that they fill. Chemistry lends, and physics has more jobs than room.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile, succeed } from '../support/drvm-files.js';
 import { labTest, scaled } from '../support/lab.js';
-import { startLinuxStack, supervisorPidOf } from '../support/linux-stack.js';
+import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot } from '../support/requirements.js';
-import { eventually, type Stack, words } from '../support/stack.js';
+import { sql } from '../support/sql.js';
+import { eventually, type Stack, untilHolds, words } from '../support/stack.js';
 
 jest.setTimeout(600_000);
 let stack: Stack;
@@ -116,6 +117,38 @@ print(before == hashlib.md5(data).digest())"`,
     expect(borrowed).toEqual({ ...lent, side: 'borrowed' });
   });
 
+  test('is killed and requeued when a task of the lender takes its memory at once, without the API', async () => {
+    const { pid } = await startTask(stack, 'idle', [
+      'sh',
+      '-c',
+      `${gate('grow')}; python3 -c "import time; x = b'x' * (480 << 20); time.sleep(1); print('fits')"; touch grown`,
+    ]);
+    const id = await borrow(
+      `python3 -c "import time; x = b'x' * (150 << 20); print('filled', flush=True); time.sleep(3000)"`,
+    );
+    await until('it holds its data', async () => (await outputOf(id)).includes('filled'));
+    const home = `${stack.data}/pool/drvms/${(await get('drvms/idle')).id}/home`;
+    const api = (await stack.parts()).find(({ name }) => name === 'api').pid;
+    process.kill(api, 'SIGSTOP');
+    try {
+      writeFileSync(`${home}/grow`, '');
+      await until('the task has ended', async () => existsSync(`${home}/grown`));
+    } finally {
+      process.kill(api, 'SIGCONT');
+    }
+    await untilHolds('it has printed', async () => expect(await stack.printed('idle', pid)).toBe('fits\n'));
+    await untilJob('busy', id, {
+      state: 'RUNNING',
+      restarts: 1,
+      detail: expect.stringMatching(/^requeued at the recall.*taken back/),
+    });
+  });
+
+  labTest('that exceeds its own memory is not requeued', async () => {
+    const id = await borrow(`python3 -c "x = b'x' * (300 << 20)"`);
+    await untilJob('busy', id, { state: 'OUT_OF_MEMORY', restarts: 0 });
+  });
+
   labTest('that cannot be saved is requeued at the deadline, with the cause', async () => {
     await drvs('job policy idle --lend-idle 20s');
     const id = await borrow(`trap '' TERM; flock held sh -c 'echo locked; sleep 3000'`);
@@ -171,6 +204,20 @@ print(before == hashlib.md5(data).digest())"`,
     await needRoom();
     await open('busy', 'crashed');
     await untilJob('busy', id, { state: 'COMPLETED', restarts: 0 });
+  });
+
+  labTest('is requeued if the database forgets its loan, after a restart of the agent', async () => {
+    const id = await borrow('sleep 3000');
+    const pidOf = async (part) => (await stack.parts()).find(({ name }) => name === part).pid;
+    process.kill(await pidOf('node1'), 'SIGKILL');
+    const [, url] = /DATABASE_URL=([^\0]+)/.exec(readFileSync(`/proc/${await pidOf('api')}/environ`, 'utf8'));
+    // As a restore of a dump from before the loan leaves it.
+    await sql(
+      url,
+      `DELETE FROM job_loan WHERE ended_at IS NULL;
+      ${['> 0', '< 0'].map((side) => `UPDATE slice SET loans = NULL, loan_memory_mib = 0, spec_generation = spec_generation - 100 WHERE loan_memory_mib ${side}`).join(';')}`,
+    );
+    await untilJob('busy', id, { state: 'RUNNING', restarts: 1 });
   });
 
   labTest('is requeued at the deadline if the pool is full', async () => {

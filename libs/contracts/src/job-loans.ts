@@ -7,10 +7,10 @@ export const PREEMPTIBLE_QOS = 'preemptible';
 const Size = z.object({ cpus: z.int().min(0), memoryMiB: z.int32().min(0) });
 const Room = Size.extend({ node: z.string() });
 
-/** In a slice's spec, whose limits already include them. */
+/** In a slice's spec, whose limits already include them. The ids tell the agent who borrows from whom; 0.5.0 has stored none. */
 export const SliceLoans = z.object({
-  lent: Size,
-  borrowed: z.array(Size.extend({ job: z.int(), cpuMilli: z.int() })),
+  lent: Size.extend({ ids: z.array(z.string()).optional() }),
+  borrowed: z.array(Size.extend({ id: z.string().optional(), job: z.int(), cpuMilli: z.int() })),
 });
 export type SliceLoans = z.infer<typeof SliceLoans>;
 

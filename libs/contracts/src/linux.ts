@@ -140,6 +140,8 @@ export const TaskUsage = z.object({
   refusedForks: z.int(),
   /** The disk brake has stopped some of its processes. */
   isBraked: z.boolean().optional(),
+  /** It ran on a loan, and was killed to take that memory back. */
+  isReclaimed: z.boolean().optional(),
 });
 export type TaskUsage = z.infer<typeof TaskUsage>;
 

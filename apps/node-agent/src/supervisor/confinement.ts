@@ -40,7 +40,9 @@ export class Confinement {
   }
 
   limit(spec: ContainerSpec): void {
-    const { cpuMilli, memoryMiB } = spec.limits;
+    const { cpuMilli } = spec.limits;
+    // A lender can take its memory back at any time, at the cost of its borrowers.
+    const memoryMiB = spec.limits.memoryMiB + (spec.linux?.loans?.lent.memoryMiB ?? 0);
     const cpuWeight = spec.tuning?.cpuWeight ?? Math.min(10_000, Math.ceil(cpuMilli / 10) || 1);
     try {
       this.slice()?.limit(spec);

@@ -131,6 +131,7 @@ export class ContainerSupervisor {
       }
       this.#isUpdating = true;
       try {
+        if (this.#watch.isActive) await this.#confinement.slice()?.reclaim?.(spec);
         if (this.#watch.isUp && this.#watch.running)
           await this.#updates.change(this.#watch.running, before, spec, place);
         if (!isDeepStrictEqual(before, spec)) this.store.setSpec(spec);

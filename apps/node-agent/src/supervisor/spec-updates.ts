@@ -20,6 +20,7 @@ export class SpecUpdates {
 
   async apply(running: Running, spec: ContainerSpec, place: Place): Promise<void> {
     if (!running.link || isDeepStrictEqual(running.applied, spec)) return;
+    await this.confinement.slice()?.reclaim?.(spec);
     this.confinement.limit(spec);
     await this.#give(running.link, spec, place);
     await this.#applied(running, spec, place);
@@ -37,7 +38,6 @@ export class SpecUpdates {
   /** Room is given before it is used and taken after it is free: the limits of the host last when memory shrinks. */
   async change(running: Running, before: ContainerSpec, spec: ContainerSpec, place: Place): Promise<void> {
     const { link } = running;
-    await this.confinement.slice()?.reclaim?.(before, spec);
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',

@@ -66,7 +66,7 @@ export interface HostSlice {
   /** CPU that the slice has beyond its limit at present, to save and restore guests. */
   readonly extraCpuMilli?: number;
   /** Kills the guests that run on resources which `spec` takes away. It does not depend on the container. */
-  reclaim?(before: ContainerSpec, spec: ContainerSpec): Promise<void>;
+  reclaim?(spec: ContainerSpec): Promise<void>;
   /** Applies the rest of a spec. @param devices those that the agent has granted */
   update(spec: ContainerSpec, devices: readonly GivenDevice[]): Promise<void>;
   /** How the guests are confined, for ContainerState.isolation. It is stored when the container starts. */

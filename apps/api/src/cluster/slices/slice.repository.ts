@@ -212,11 +212,11 @@ export const sliceRepository = {
     await tx.$executeRaw`
       UPDATE slice SET spec_generation = nextval('slice_spec_generation'), loan_memory_mib = borrowed.mib - lent.mib,
         loans = CASE WHEN borrowed.mib + lent.mib > 0 THEN
-          jsonb_build_object('lent', jsonb_build_object('cpus', lent.cpus, 'memoryMiB', lent.mib), 'borrowed', borrowed.each) END
-      FROM (SELECT coalesce(sum(cpus), 0) AS cpus, coalesce(sum(memory_mib), 0) AS mib
+          jsonb_build_object('lent', jsonb_build_object('cpus', lent.cpus, 'memoryMiB', lent.mib, 'ids', lent.ids), 'borrowed', borrowed.each) END
+      FROM (SELECT coalesce(sum(cpus), 0) AS cpus, coalesce(sum(memory_mib), 0) AS mib, coalesce(jsonb_agg(id ORDER BY id), '[]') AS ids
           FROM job_loan WHERE ended_at IS NULL AND lender_slice_id = ${id}::uuid) lent,
         (SELECT coalesce(sum(memory_mib), 0) AS mib, coalesce(jsonb_agg(jsonb_build_object(
-            'job', job, 'cpus', cpus, 'cpuMilli', cpu_milli, 'memoryMiB', memory_mib) ORDER BY job), '[]') AS each
+            'id', id, 'job', job, 'cpus', cpus, 'cpuMilli', cpu_milli, 'memoryMiB', memory_mib) ORDER BY job), '[]') AS each
           FROM job_loan WHERE ended_at IS NULL AND started_at IS NOT NULL AND borrower_slice_id = ${id}::uuid) borrowed
       WHERE slice.id = ${id}::uuid`;
   },

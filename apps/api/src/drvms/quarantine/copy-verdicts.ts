@@ -69,7 +69,7 @@ export class CopyVerdicts {
     return slice !== undefined && generation > slice.specGeneration;
   }
 
-  /** A running container that was only restarted or lent CPU since the dump needs no operator, nor one whose lease was extended. */
+  /** A running container that was only restarted, or has lent or borrowed, since the dump needs no operator, nor one whose lease was extended. */
   async #catchUp(found: FoundCopy, drvm: SpecifiedDrvm): Promise<boolean> {
     const slice = sliceOf(drvm, found);
     const { spec, wanted } = found.copy ?? {};
@@ -153,6 +153,7 @@ function configurationOf(spec: ContainerSpec): unknown {
       certificate: '',
       stops: 0,
       limits: null,
+      linux: { ...spec.linux, loans: undefined },
       storage: null,
       site: null,
     }),

@@ -245,6 +245,13 @@ export class Cgroup {
     return Number(this.#read('memory', 'memory.peak') ?? this.#read('memory', 'memory.max_usage_in_bytes'));
   }
 
+  /** Whether its own memory limit can be the cause of a kill. Version 1 cannot tell that from a full file cache. */
+  hasReachedMemoryLimit(): boolean {
+    const events = keyedNumber(this.#read('memory', 'memory.events'), 'oom');
+    if (events !== null) return events > 0;
+    return this.peakBytes() + 1_048_576 >= Number(this.#read('memory', 'memory.limit_in_bytes'));
+  }
+
   /** Processes and threads in the group and below it. */
   threads(): number {
     return Number(this.#read('pids', 'pids.current'));

@@ -18,6 +18,7 @@ import { poolClaimOf } from '../../supervisor/host/spec.js';
 import { missingSupport } from '../../supervisor/host/support.js';
 import { diagnoseCriu } from './checkpoint/criu-support.js';
 import { build } from './image-build.js';
+import { LoanGuard } from './loan-guard.js';
 import { type LinuxNode, linuxNode } from './node.js';
 import { tryCheckpoint, tryContainer } from './node-trial.js';
 import { LinuxSlice } from './slice.js';
@@ -30,6 +31,10 @@ export class LinuxHost implements DvosHost {
   readonly #node: LinuxNode;
   #offlineFiles: OfflineFiles | undefined;
   readonly #slices = new Map<string, LinuxSlice>();
+  readonly #loanGuard = new LoanGuard(
+    () => [...this.#slices.values()].map(({ loanParty }) => loanParty),
+    (err) => this.#node.log.warn({ err }, 'loan not reclaimed'),
+  );
 
   readonly #programChecks = new ProgramChecks(['runc', 'cc', 'ip', 'nft']);
   /** Only an agent from the package has the programs for a trial before its first DRVM. */
@@ -123,7 +128,7 @@ export class LinuxHost implements DvosHost {
   }
 
   #slice(drvmId: string): LinuxSlice {
-    const slice = this.#slices.get(drvmId) ?? new LinuxSlice(drvmId, this.#node);
+    const slice = this.#slices.get(drvmId) ?? new LinuxSlice(drvmId, this.#node, this.#loanGuard);
     this.#slices.set(drvmId, slice);
     return slice;
   }

@@ -68,6 +68,16 @@ function victim(...tasks: FakeTask[]): number {
   return worst.indexOf(Math.max(...worst));
 }
 
+test.each([
+  [undefined, 0],
+  ['open', 1],
+])('a job is the victim only if it runs on a loan (%s)', (loan, expected) => {
+  const tasks = [task(300), Object.assign(task(400), { identity: { reservation: {} }, loan })];
+  measure(1, ...tasks);
+  tasks[0]!.sizes[1] = 600;
+  expect(victim(...tasks)).toBe(expected);
+});
+
 test('a task that grows between two measurements is the victim, though its neighbour is larger and has just grown', () => {
   const tasks = [task(5), task(700)];
   measure(1, ...tasks);

@@ -6,6 +6,7 @@
  * process by what it holds, so the kernel compares only what they have taken since. The task that has grown most of late
  * gets a head start, which catches slow growth and growth in `/tmp`. The tasks of jobs have limits of their own, so they come last.
  * A process with a sizeable child comes after that child, so that a notebook loses its kernel and not its server.
+ * A task on borrowed memory comes first, also when the whole node runs out of memory.
  */
 import { writeFileSync } from 'node:fs';
 import type { TaskUsage } from '@drvs/contracts';
@@ -42,7 +43,7 @@ interface Measured {
   bytes: number;
 }
 
-type Ranked = Pick<Task, 'group' | 'wasStarted'> & Partial<Pick<Task, 'identity'>>;
+type Ranked = Pick<Task, 'group' | 'wasStarted'> & Partial<Pick<Task, 'identity' | 'loan'>>;
 
 export class OomScores {
   readonly #histories = new WeakMap<Ranked, History>();
@@ -76,9 +77,10 @@ export class OomScores {
       const parents = new Set(
         processes.flatMap(({ bytes, parent }) => (bytes >= SIZEABLE_BYTES ? parent : [])),
       );
+      const jobLeadBytes = task.identity?.reservation && (task.loan ? limitBytes : -limitBytes);
       for (const each of processes) {
         const leadBytes = parents.has(each.pid) ? -headStartBytes : task === grower ? headStartBytes : 0;
-        this.#adjust(each, task.identity?.reservation ? -limitBytes : leadBytes, limitBytes);
+        this.#adjust(each, jobLeadBytes ?? leadBytes, limitBytes);
       }
     }
   }

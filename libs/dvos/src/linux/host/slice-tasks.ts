@@ -15,6 +15,7 @@ import {
   takeOverFolder,
 } from '../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../supervisor/host/spec.js';
+import { BorrowedTasks } from './borrowed-tasks.js';
 import { ContainerImages } from './containers/container-images.js';
 import { mountContainer } from './containers/container-root.js';
 import { CpuBoost } from './cpu-boost.js';
@@ -58,6 +59,10 @@ export class SliceTasks {
   readonly boost: CpuBoost;
   readonly scratch: ScratchDisks;
   readonly images: ContainerImages;
+  readonly borrowed = new BorrowedTasks(
+    () => this.all,
+    (task) => this.#kill(task),
+  );
   readonly #brake = new SliceBrakes(() => this.all);
   readonly #view: ShareView;
   readonly #oomScores = new OomScores();
@@ -172,6 +177,8 @@ export class SliceTasks {
     if ([slice.spec.linux!.accounts === 'site', identity.account?.gid !== undefined].includes(!site))
       throw new DrvsError('InvalidInput', 'the task has another kind of account than the DRVM');
     const earlier = this.#tasks.get(identity.pid);
+    // A save that is rolled back would bring it back without a loan.
+    if (earlier?.loan === 'reclaimed') throw new DrvsError('StateConflict', 'it has ended');
     if (earlier) await this.#destroy(earlier);
     const image = identity.container && (await this.images.rootOf(identity.container));
     const outsideGpus = areGpusOnlyInJobs(slice.spec) ? [] : 'all';
@@ -181,6 +188,7 @@ export class SliceTasks {
     const parentGroups = parentGroupsOf(identity);
     const task = this.#add(identity, parentGroups, replacedMiB);
     makeFolder(task.bundle, 0o711);
+    this.borrowed.mark(task);
     const { root, binds, environment } =
       common ?? (await mountContainer(slice, task, image!, { folders, gpus, site }));
     replaceJson(join(task.bundle, 'task.json'), {
@@ -342,15 +350,19 @@ export class SliceTasks {
 
   /** Does what `runc delete` would, also for a container that runc had only begun. */
   async #destroy(task: Task): Promise<void> {
-    const { node, network, folder } = this.slice;
+    const { network, folder } = this.slice;
     const { pid, slot } = task.identity;
-    this.beforeDestroy(task);
-    await node.hierarchies.remove(...this.#groupPath(task));
+    await this.#kill(task);
     await network.removeTask(slot);
     await removeRuncState(folder.runc, task.id);
     if (task.identity.container) await this.slice.unmountContainer(pid);
     rmSync(task.bundle, { recursive: true, force: true });
     this.#tasks.delete(pid);
+  }
+
+  async #kill(task: Task): Promise<void> {
+    this.beforeDestroy(task);
+    await this.slice.node.hierarchies.remove(...this.#groupPath(task));
   }
 
   #removeGroups(): Promise<void> {

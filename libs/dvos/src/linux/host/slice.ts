@@ -13,6 +13,7 @@ import type { NetworkStatus } from '../../host/network/slice-network.js';
 import { hostUid, poolClaimOf, taskMemoryMiB } from '../../supervisor/host/spec.js';
 import { CheckpointHost } from './checkpoint/checkpoint-host.js';
 import { Checkpoints } from './checkpoint/checkpoints.js';
+import type { LoanGuard, LoanParty } from './loan-guard.js';
 import { fetchSources, type LinuxNode } from './node.js';
 import { PersonalHomes } from './personal-homes.js';
 import { RouteTable } from './route-table.js';
@@ -33,6 +34,7 @@ export class LinuxSlice implements HostSlice {
   constructor(
     drvmId: string,
     private readonly node: LinuxNode,
+    private readonly loanGuard: LoanGuard,
   ) {
     const resources = new SliceResources(drvmId, node, () => this.#tasks.groups());
     this.resources = resources;
@@ -57,13 +59,15 @@ export class LinuxSlice implements HostSlice {
   async reset(spec: ContainerSpec): Promise<void> {
     await this.close();
     this.resources.reset(spec);
+    await this.reclaim(spec);
   }
 
   async adopt(spec: ContainerSpec): Promise<void> {
     this.#tasks.limits.configure(spec);
-    this.#tasks.limits.assume(taskMemoryMiB(spec));
+    this.#tasks.limits.assume(taskMemoryMiB(spec), spec.linux?.loans);
     this.#tasks.boost.adopt(spec.limits.cpuMilli);
     await this.resources.adopt(spec, () => this.#tasks.adopt());
+    this.reclaim(spec).catch(this.resources.warn('loan not reclaimed'));
   }
 
   uidOf(spec: ContainerSpec): number {
@@ -72,17 +76,18 @@ export class LinuxSlice implements HostSlice {
 
   limit(spec: ContainerSpec): void {
     this.#tasks.limits.configure(spec);
-    this.#tasks.limits.set(taskMemoryMiB(spec));
+    this.#tasks.limits.set(taskMemoryMiB(spec), spec.linux?.loans);
     this.#tasks.boost.setQuota(spec.limits.cpuMilli);
   }
 
   /** Kills the preemptible jobs whose loans have ended. A job that was saved in time has no task left. */
-  async reclaim(before: ContainerSpec, spec: ContainerSpec): Promise<void> {
-    const jobsOf = ({ linux }: ContainerSpec): number[] =>
-      (linux?.loans?.borrowed ?? []).map(({ job }) => job);
-    const ended = jobsOf(before).filter((job) => !jobsOf(spec).includes(job));
-    for (const { identity } of this.#tasks.all)
-      if (ended.includes(identity.reservation?.preemptibleJob ?? 0)) await this.#tasks.remove(identity.pid);
+  async reclaim({ linux }: ContainerSpec): Promise<void> {
+    this.loanGuard.wake();
+    await this.#tasks.borrowed.follow(linux?.loans);
+  }
+
+  get loanParty(): LoanParty {
+    return this.#tasks;
   }
 
   get extraCpuMilli(): number {

@@ -4,6 +4,7 @@ import {
   msg,
   QueuePolicy,
   type Reservation,
+  type SliceLoans,
   TASK_HEADROOM_MIB,
   TaskUsage,
 } from '@drvs/contracts';
@@ -32,6 +33,7 @@ const MAX_PROCESSES = 16_384;
  * Each task is limited to what the older ones leave, so a newcomer that wants too much is killed inside its own group. When
  * an older one grows, their common group runs out of memory, and oom-scores.ts decides. A job's task is limited to its reservation.
  * With personal accounts, the same holds within each person's share.
+ * What the slice has lent stays within these limits (loan-guard.ts). What it has borrowed is only for the jobs on those loans.
  */
 export class TaskLimits {
   /** Whether the DRVM has more than one account, as its supervisor says. */
@@ -39,6 +41,9 @@ export class TaskLimits {
   #hasAccounts = false;
   #cpuMilli = 0;
   #memoryMiB = 0;
+  /** Both are parts of `#memoryMiB`. */
+  #lentMiB = 0;
+  #borrowedMiB = 0;
   /** Counts the changes of the slice, which in cgroup v1 can lower the CPU quotas below it. */
   #generation = 0;
   /** What `share` last wrote. */
@@ -69,6 +74,17 @@ export class TaskLimits {
   get usedBytes(): number {
     const ofTasks = this.oldestFirst().reduce((sum, { group }) => sum + group.memoryBytes(), 0);
     return Math.max(ofTasks, this.all.memoryBytes());
+  }
+
+  /** Without what it has borrowed, and with what it has lent. */
+  get ownMiB(): number {
+    return this.#memoryMiB - this.#borrowedMiB;
+  }
+
+  /** Without the tasks on borrowed memory. */
+  get ownUsedBytes(): number {
+    const borrowers = this.oldestFirst().filter(({ loan }) => loan);
+    return borrowers.reduce((rest, { group }) => rest - group.memoryBytes(), this.usedBytes);
   }
 
   configure({ linux, limits }: ContainerSpec): void {
@@ -115,35 +131,38 @@ export class TaskLimits {
   }
 
   /** The limit that a former agent has set. */
-  assume(memoryMiB: number): void {
-    this.#memoryMiB = memoryMiB;
+  assume(memoryMiB: number, loans?: SliceLoans): void {
+    this.#noteSize(memoryMiB, loans);
     if (!this.#hasAccounts) return;
     // An earlier release has left no reserve of processes.
     this.all.create();
-    this.all.set({ pids: this.#totalProcesses(memoryMiB) });
+    this.all.set({ pids: this.#totalProcesses(this.#memoryMiB) });
   }
 
-  /** @throws DrvsError StateConflict when the tasks use more; cgroup v2 would kill them instead of refusing */
-  set(memoryMiB: number): void {
+  #noteSize(memoryMiB: number, loans: SliceLoans | undefined): void {
+    this.#lentMiB = loans?.lent.memoryMiB ?? 0;
+    this.#borrowedMiB = borrowedMiBOf(loans);
+    this.#memoryMiB = memoryMiB + this.#lentMiB;
+  }
+
+  /**
+   * @param memoryMiB as in a spec: less what is lent, and plus what is borrowed
+   * @throws DrvsError StateConflict when the tasks use more; cgroup v2 would kill them instead of refusing
+   */
+  set(memoryMiB: number, loans?: SliceLoans): void {
     this.all.create();
     const unusedMiB = this.oldestFirst().reduce(
-      (sum, { identity: { reservation, container }, group }) =>
-        sum + (reservation && !container ? reservation.memoryMiB - group.memoryBytes() / MIB : 0),
+      (sum, { identity: { reservation, container }, group, loan }) =>
+        sum + (reservation && !container && !loan ? reservation.memoryMiB - group.memoryBytes() / MIB : 0),
       0,
     );
-    const usedMiB = Math.ceil(this.usedBytes / MIB + unusedMiB);
-    if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + TASK_HEADROOM_MIB > memoryMiB) {
-      throw new DrvsError(
-        'StateConflict',
-        `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB, which is too little`,
-        {
-          hint: 'Stop some tasks or move them to another node, then shrink it.',
-          details: { class: 'memoryMiB', used: usedMiB, wanted: memoryMiB },
-        },
-      );
-    }
-    this.all.set({ memoryMiB, pids: this.#totalProcesses(memoryMiB) });
-    this.#memoryMiB = memoryMiB;
+    const [keptMiB, totalMiB] = [memoryMiB - borrowedMiBOf(loans), memoryMiB + (loans?.lent.memoryMiB ?? 0)];
+    if (keptMiB < this.ownMiB - this.#lentMiB)
+      requireFit(this.ownUsedBytes / MIB + unusedMiB, keptMiB, TASK_HEADROOM_MIB);
+    // Reservations do not count against the end of a loan, as its job could start nowhere until then.
+    if (totalMiB < this.#memoryMiB) requireFit(this.usedBytes / MIB, totalMiB, 0);
+    this.all.set({ memoryMiB: totalMiB, pids: this.#totalProcesses(totalMiB) });
+    this.#noteSize(memoryMiB, loans);
     this.share();
     this.#generation++;
     if (this.#hasAccounts) this.people.forgetQuotas();
@@ -152,7 +171,7 @@ export class TaskLimits {
   /** Creates the group of a new task. @throws DrvsError InsufficientResources */
   admit(task: Task, isNew: boolean): void {
     const { group, allowance: reservation } = task;
-    const leftMiB = this.#leftMiB(this.usedBytes);
+    const leftMiB = task.loan ? this.#memoryMiB : this.#leftMiB(this.ownUsedBytes);
     if (leftMiB < MIN_TASK_MEMORY_MIB) {
       throw new DrvsError(
         'InsufficientResources',
@@ -194,7 +213,7 @@ export class TaskLimits {
         Math.ceil(usedBytes / MIB) + 1,
         Math.min(cap.memoryMiB, this.#leftMiB(olderBytes), shares.get(task) ?? this.#memoryMiB),
       );
-      olderBytes += usedBytes;
+      if (!task.loan) olderBytes += usedBytes;
       const limits = {
         cpuMilli: cap.cpuMilli,
         memoryMiB,
@@ -263,10 +282,24 @@ export class TaskLimits {
   }
 
   #leftMiB(olderBytes: number): number {
-    return olderBytes === 0
-      ? this.#memoryMiB
-      : Math.floor(this.#memoryMiB - olderBytes / MIB) - TASK_HEADROOM_MIB;
+    return olderBytes === 0 ? this.ownMiB : Math.floor(this.ownMiB - olderBytes / MIB) - TASK_HEADROOM_MIB;
   }
+}
+
+const borrowedMiBOf = (loans: SliceLoans | undefined): number =>
+  (loans?.borrowed ?? []).reduce((sum, { memoryMiB }) => sum + memoryMiB, 0);
+
+function requireFit(neededMiB: number, memoryMiB: number, headroomMiB: number): void {
+  const usedMiB = Math.ceil(neededMiB);
+  if (usedMiB <= 0 || usedMiB + headroomMiB <= memoryMiB) return;
+  throw new DrvsError(
+    'StateConflict',
+    `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB, which is too little`,
+    {
+      hint: 'Stop some tasks or move them to another node, then shrink it.',
+      details: { class: 'memoryMiB', used: usedMiB, wanted: memoryMiB },
+    },
+  );
 }
 
 /** One process or thread per MiB, so that a fork bomb reaches this limit before that of memory. */

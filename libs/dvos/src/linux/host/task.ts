@@ -1,7 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Reservation, TaskIdentity, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { readText } from '../../host/sysfs.js';
 import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import { CpuTimeLimits } from './cpu-time-limits.js';
 import type { Bind } from './oci-spec.js';
@@ -9,6 +10,8 @@ import { type RuncOptions, runc } from './runc.js';
 import { ShareView } from './share-view.js';
 import { type SiteAccount } from './site-accounts.js';
 import { siteFoldersIn } from './slice-mounts.js';
+
+type LoanState = 'open' | 'reclaimed';
 
 /** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */
 export class Task {
@@ -57,6 +60,16 @@ export class Task {
     return existsSync(this.pidFile);
   }
 
+  /** Undefined unless it runs on borrowed memory, or was killed to take that back. */
+  get loan(): LoanState | undefined {
+    if (this.identity.reservation?.preemptibleJob === undefined) return undefined;
+    return (readText(join(this.bundle, 'loan')) ?? undefined) as LoanState | undefined;
+  }
+
+  set loan(state: LoanState) {
+    writeFileSync(join(this.bundle, 'loan'), state);
+  }
+
   /** Where it has GPUs, or attached folders, image files or FIFOs mounted. Other nodes lack them, so it cannot migrate. */
   get devices(): string[] {
     return this.#mounts
@@ -87,6 +100,10 @@ export class Task {
   usage(): TaskUsage {
     const { cpuMs, memoryKills } = this.group.usage();
     const processes = this.group.pids().length;
+    const { loan } = this;
+    // When its node runs out of memory, the kernel kills a borrower first.
+    const isReclaimed =
+      loan === 'reclaimed' || (loan === 'open' && memoryKills > 0 && !this.group.hasReachedMemoryLimit());
     return {
       pid: this.identity.pid,
       isRunning: processes > 0,
@@ -94,8 +111,9 @@ export class Task {
       memoryBytes: this.group.memoryBytes(),
       peakBytes: this.group.peakBytes(),
       processes,
-      memoryKills,
+      memoryKills: isReclaimed ? 0 : memoryKills,
       refusedForks: this.group.refusedForks(),
+      ...(isReclaimed && { isReclaimed }),
     };
   }
 

@@ -7,7 +7,7 @@ import { type NodeAmounts, placeJob, scheduleJobs } from '@drvs/policy';
 import type { Params, Result } from '../../driver/methods.js';
 import type { CapacityDeps } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
-import { hasEnded, isRunning, type Job, RECALL } from './job-record.js';
+import { hasEnded, isRunning, type Job, RECALL, REQUEUED } from './job-record.js';
 import type { JobSaves } from './job-save.js';
 import { allTasksOf, heldPartsOf } from './job-tasks.js';
 import { borrowedRooms } from './loans.js';
@@ -22,12 +22,13 @@ const START_WITHIN_MS = 30_000;
 /** This long before the deadline, a job that is still there gets SIGTERM. */
 const GRACE_MS = 3_000;
 const RETRY_MS = 5_000;
-const REQUEUED = `requeued at ${RECALL}: `;
 
 type Loan = Params<'job.borrow'>['loans'][number];
 
 interface LoanState {
   startBy: Deadline;
+  /** A loan serves one start: a job that the agent has killed for its lender would be killed again. */
+  isUsed?: boolean;
   isLeaving?: boolean;
   isReturned?: boolean;
   /** Why the job could not leave. */
@@ -49,10 +50,12 @@ export class Borrowing {
     this.#states = new Map(loans.map(({ job }) => [job, stateOf(job)]));
     const returned = loans.filter((loan) => this.#follow(loan, this.#states.get(loan.job)!));
     this.deps.scheduling.noteLoans(
-      loans.map((loan) => ({
-        job: loan.job,
-        isUsable: loan.recallInMs === undefined && !returned.includes(loan),
-      })),
+      loans
+        .filter(({ job }) => !stateOf(job).isUsed)
+        .map((loan) => ({
+          job: loan.job,
+          isUsable: loan.recallInMs === undefined && !returned.includes(loan),
+        })),
     );
     return {
       returned: returned.map(({ job }) => job),
@@ -83,13 +86,16 @@ export class Borrowing {
     const { jobs, peers, runs } = this.deps;
     const job = jobs.table.find(id);
     if (state.isReturned || job === undefined || hasEnded(job)) return true;
+    state.isUsed ||= isRunning(job);
     if (!jobs.isBusy(job)) {
       const isThere = allTasksOf(this.deps, job).some(({ record, destination }) =>
         [record.node, destination === undefined ? '' : peers.nameOf(destination)].some((node) =>
           nodes.includes(node),
         ),
       );
-      state.isReturned = isRunning(job) ? !isThere : recallInMs !== undefined || state.startBy.hasPassed;
+      state.isReturned = isRunning(job)
+        ? !isThere
+        : recallInMs !== undefined || state.isUsed || state.startBy.hasPassed;
       if (state.isReturned) return true;
     }
     if (recallInMs === undefined || job.state !== 'RUNNING') return false;

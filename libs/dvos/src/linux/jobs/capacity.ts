@@ -55,7 +55,7 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
     const cpuMilli = borrowed.reduce((own, loan) => own - loan.cpuMilli, limits.cpuMilli);
     const memoryLimitBytes = borrowed.reduce(
       (own, loan) => own - loan.memoryMiB * MIB,
-      limits.memoryLimitBytes + lent.memoryMiB * MIB,
+      limits.memoryLimitBytes,
     );
     const amounts = (milli: number, bytes: number): NodeAmounts => ({
       node,

@@ -4,12 +4,13 @@ import { within } from '@drvs/drvmm-core/async';
 import { shareOf } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import { SIGTERM } from '../../processes/signals.js';
+import type { Task } from '../../supervisor/primary/task.js';
 import { jobSlices } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import { taskOutputOf } from './job-output.js';
-import { elapsedMsOf, hostOf, type Job } from './job-record.js';
+import { elapsedMsOf, hostOf, type Job, REQUEUED } from './job-record.js';
 import { measure, tasksOf } from './job-tasks.js';
 import { addCharge } from './job-usage.js';
 import { formatInstant } from './times.js';
@@ -36,6 +37,7 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   await within(REMOVAL_WAIT_MS, Promise.all(tasks.map(({ removed }) => removed)));
   measure(deps, job);
   await reportMemoryKill(deps, job);
+  noteRecall(job, tasks);
   if (run.stop!.state === undefined || run.stop!.state === 'FAILED') {
     const hasSucceeded = !run.stop!.state && run.exit?.code === 0 && run.exit.signal === 0;
     run.stop!.state = run.hasMemoryKills ? 'OUT_OF_MEMORY' : hasSucceeded ? 'COMPLETED' : 'FAILED';
@@ -61,6 +63,19 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   charge(deps, job, { isLast: true });
   if (run.stop!.state === 'PENDING') requeue(deps, job);
   else endJob(deps, job, run.stop!.state!);
+}
+
+/** A script that has lost a task or a process with its loan can end with any exit code, before the primary hears why. */
+function noteRecall(job: Job, tasks: readonly Task[]): void {
+  const stop = job.run!.stop!;
+  if (![undefined, 'FAILED', 'PENDING'].includes(stop.state)) return;
+  const wasRequeuedInTime = stop.state === 'PENDING' && job.detail?.startsWith(REQUEUED);
+  if (!wasRequeuedInTime) {
+    if (!tasks.some(({ record }) => record.isReclaimed)) return;
+    stop.state = 'PENDING';
+    job.detail = `${REQUEUED}the memory was taken back before it was saved`;
+  }
+  job.recalls = (job.recalls ?? 0) + 1;
 }
 
 const memoryKillOf = ({ run }: Job): string =>

@@ -192,6 +192,8 @@ export const Job = z.object({
   notBefore: z.number().optional(),
   dependency: Dependency.optional(),
   restarts: z.int().optional(),
+  /** Those of its restarts that the end of a loan has caused. */
+  recalls: z.int().optional(),
   detail: z.string().optional(),
   /** The task that waits with it: that of `drvs run`, or one that was saved. */
   pid: z.int().optional(),
@@ -206,6 +208,8 @@ export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || sta
 export const isSaved = ({ state, run }: Job): boolean => state === 'PENDING' && run !== undefined;
 /** The reason of a save that returns a loan. */
 export const RECALL = 'the recall of its borrowed memory';
+/** Begins the detail of a job that was not saved before its loan ended. */
+export const REQUEUED = `requeued at ${RECALL}: `;
 export const isRecalled = (job: Job): boolean => isSaved(job) && job.run!.save?.reason === RECALL;
 export const qosOf = ({ isPreemptible }: Submission): string => (isPreemptible ? PREEMPTIBLE_QOS : 'normal');
 /** A drain has saved it, and it does not run again yet. */

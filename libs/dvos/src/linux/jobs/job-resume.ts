@@ -87,6 +87,7 @@ async function resume(
 /**
  * A job waits on after a lack of room, or if a node on which it never ran refuses it and another may take it.
  * If one of its former nodes refuses it, that node has changed, and the others may be about to.
+ * The restore of a preemptible job also fails if its loan is taken back meanwhile.
  */
 function waitOrHold(
   deps: ResumeDeps,
@@ -96,7 +97,7 @@ function waitOrHold(
   failures: StartFailures,
 ): void {
   const { parts, save } = job.run!;
-  const { request } = deps.jobs.table.submissionOf(job);
+  const { request, isPreemptible } = deps.jobs.table.submissionOf(job);
   const nodes = refusing === undefined ? parts.map(({ node }) => node) : [refusing];
   const tried = [...nodes, ...failures.of(job).map(({ node }) => node)];
   const excludedNodes = [...(request.excludedNodes ?? []), ...tried];
@@ -104,7 +105,7 @@ function waitOrHold(
     save!.nodes.some((node) => !tried.includes(node)) ||
     !misfitOf(deps, deps.jobs.scratch, { ...request, excludedNodes });
   const waits =
-    code === 'InsufficientResources'
+    code === 'InsufficientResources' || (isPreemptible && code !== 'StorageDamaged')
       ? mayFitElsewhere || !failures.keepsFailing(job)
       : mayFitElsewhere &&
         code !== 'StorageDamaged' &&

@@ -216,13 +216,13 @@ export function queueSaved(deps: EndDeps, job: Job): void {
   deps.jobs.table.saveLater(job);
 }
 
-/** A job that a save or a resume has lost starts again only when its owner releases it. */
+/** A job that a save or a resume has lost starts again only when its owner releases it. A preemptible one expects to be requeued. */
 export function holdIfLost({ jobs }: JobDeps, job: Job, tasks: readonly Task[]): boolean {
   const reason = tasks
     .map(({ record }) => record.ending?.reason)
     .find((text) => text?.startsWith(CHECKPOINT_FAILED));
   if (!reason) return false;
-  holdForOwner(job, reason);
+  if (!jobs.table.submissionOf(job).isPreemptible) holdForOwner(job, reason);
   jobs.table.saveLater(job);
   return true;
 }

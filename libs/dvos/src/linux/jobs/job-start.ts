@@ -203,7 +203,9 @@ async function putBack(
     else deps.tasks.abort(task, detail);
   }
   if (job.run!.stop) return;
-  const isLasting = LASTING_CODES.includes(code);
+  // A node also fails to start a preemptible job if its loan is taken back meanwhile.
+  const isLasting =
+    LASTING_CODES.includes(code) && !(refusal && deps.jobs.table.submissionOf(job).isPreemptible);
   const isRefused = refusal !== undefined && !['NodeUnreachable', 'ContainerUnreachable'].includes(code);
   if (!isLasting) failures.note(job, refusal ? [refusal.node] : allNodesOf(deps), detail, isRefused);
   if (job.pid !== undefined && tasks[0]!.state === 'ended') return;

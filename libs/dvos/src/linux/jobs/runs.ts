@@ -177,7 +177,7 @@ export class Runs {
     // A script may end by itself because one of the other tasks is being interrupted.
     const isInterrupted = lost >= 0 || (ending && tasks.some((task) => task?.record.isInterrupted));
     if (isInterrupted) {
-      if ((job.restarts ?? 0) >= MAX_RESTARTS) holdForOwner(job);
+      if ((job.restarts ?? 0) - (job.recalls ?? 0) >= MAX_RESTARTS) holdForOwner(job);
       this.stop(
         job,
         mayRequeue ? 'PENDING' : 'NODE_FAIL',

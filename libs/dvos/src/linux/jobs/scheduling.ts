@@ -83,7 +83,7 @@ export class Scheduling {
   readonly #checkStartAt = new Map<string, number>();
   /** Computed on demand, at most once between two passes. */
   #forecast: { at: number; waits: Map<number, number> } | undefined;
-  /** By job with a loan, as the API last listed them: whether it may start on it. */
+  /** By job with a loan that it has not started on, as the API last listed them: whether it may start on it. */
   #loans = { isUsable: new Map<number, boolean>(), until: new Deadline(0) };
   #commonReason = 'None';
   #pausedUntilMs = 0;
@@ -170,6 +170,7 @@ export class Scheduling {
     };
     for (const { id, parts } of isPaused ? starts : [...starts, ...borrowed]) {
       const job = table.find(id)!;
+      this.#loans.isUsable.delete(id);
       if (isSaved(job)) resumeJob(deps, job, parts, this.#failures);
       else if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
         startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, this.#failures);

@@ -44,6 +44,12 @@ interface NodesDeps
   onAdmitted(): void;
 }
 
+/** Tasks outside the queue may use what their slice has lent: the agent then takes it back from the borrowers. */
+const withLentMemory = (report: SliceReport): SliceReport => ({
+  ...report,
+  memoryLimitBytes: report.memoryLimitBytes + (report.jobs?.loans?.lent.memoryMiB ?? 0) * 1_048_576,
+});
+
 export class Nodes {
   readonly #members = new Map<number, Member>();
   readonly #routes: Routes;
@@ -142,7 +148,7 @@ export class Nodes {
     };
     const { pids, proof, report } = await places.join(index, params, signal);
     if (!isCurrent()) return;
-    member.report = report;
+    member.report = withLentMemory(report);
     this.#routes.add(index);
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
       lose(task, `node lost: the slice on ${places.nameOf(index)} has failed or was restarted`);
@@ -179,7 +185,7 @@ export class Nodes {
 
   reported(index: number, report: SliceReport): void {
     const member = this.#members.get(index);
-    if (member?.report) member.report = { ...report, tasks: null };
+    if (member?.report) member.report = { ...withLentMemory(report), tasks: null };
     this.#settings.sendSoon();
   }
 

@@ -29,6 +29,7 @@ const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;
 const GIVE_UP_GRACE_MS = 5_000;
 /** Begins the reason of every task that a failure of the DRVM has ended. */
 const NODE_LOST = 'node lost';
+const RECLAIMED = 'its borrowed memory was taken back';
 export const DRVM_STOPPED = 'the DRVM was stopped';
 
 interface TasksDeps extends Basics<'places' | 'signal' | 'track' | 'announce' | 'uploads' | 'onEnd'> {
@@ -111,6 +112,13 @@ export class Tasks {
     this.deps.announce('process.limited', task, text);
   }
 
+  /** Only its agent knows this, and the task may have ended of it already. */
+  noteReclaimed(task: Task): void {
+    task.record.isReclaimed = true;
+    if (task.state === 'ended') this.deps.table.saveLater(task);
+    else this.abort(task, RECLAIMED);
+  }
+
   /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs on a node that responds. */
   async giveUp(task: Task, reason: string): Promise<void> {
     if (!task.isRecoverable) {
@@ -135,6 +143,7 @@ export class Tasks {
         DIAGNOSIS_TIMEOUT_MS,
         this.deps.table.confirmTerm().then(() => this.deps.places.removeTask(task.index, task.pid)),
       ).catch(logFailure('removing a task'));
+      if (last?.isReclaimed) return this.noteReclaimed(task);
       task.usage = last ?? task.usage;
       if (!task.usage?.memoryKills) return this.end(task, ending);
       task.record.hasMemoryKills = true;
@@ -255,6 +264,7 @@ export class Tasks {
     if (!last || signal.aborted) return;
     task.peakBytes = Math.max(task.peakBytes, last.peakBytes ?? 0);
     if (last.memoryKills > 0) this.noteMemoryKill(task);
+    if (last.isReclaimed) this.noteReclaimed(task);
     if (last.cpuMs <= countedMs) return;
     task.record.cpuMs += last.cpuMs - countedMs;
     table.saveLater(task);

@@ -45,6 +45,10 @@ function applyUsage(deps: UsageDeps, index: number, usages: readonly TaskUsage[]
   for (const usage of usages) {
     const task = deps.table.find(usage.pid);
     if (task?.index !== index || task.state !== 'running') continue;
+    if (usage.isReclaimed) {
+      deps.tasks.noteReclaimed(task);
+      continue;
+    }
     reportLimits(deps, task, usage);
     task.measured(usage, performance.now());
   }

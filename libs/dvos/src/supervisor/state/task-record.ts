@@ -71,6 +71,8 @@ export const TaskRecord = z.object({
   isHalted: z.boolean().optional(),
   /** The memory limit has killed one of its processes. */
   hasMemoryKills: z.boolean().optional(),
+  /** It ran on a loan, and was killed to take that memory back. */
+  isReclaimed: z.boolean().optional(),
   /** Used by its containers that are gone. */
   cpuMs: z.number(),
   /** The bytes of output that it had written when the record was stored. */
