@@ -11,7 +11,7 @@ enum { GRACE_MS = 1000 };
 static enum { WAITING, RUNNING, GRACE, DRAINING, ENDED } phase;
 static pid_t pid, helper;
 static int status, signal_fd;
-static bool is_stopped, has_children, is_terminating, is_killed;
+static bool is_stopped, has_children, is_terminating, is_killed, is_ssh_step;
 static int64_t grace_end_ms;
 /* The child writes errno here if it cannot execute the command. */
 static int report_fd = -1;
@@ -47,6 +47,7 @@ void command_start(const uint8_t *body, size_t length) {
   Command command;
   int fds[STREAMS] = {-1, -1, -1}, report[2] = {-1, -1};
   if (!command_parse(&command, body, length)) return fail_to_start(EINVAL, -1);
+  is_ssh_step = command.flags & IS_SSH_STEP;
   if (command.caller_port != 0) caller_open(&command);
   bool is_ready = streams_open(&command, fds) && pipe2(report, O_CLOEXEC | O_NONBLOCK) == 0;
   pid = is_ready ? fork() : -1;
@@ -132,6 +133,11 @@ void command_report_again(void) {
 void command_watch(void) {
   loop_watch(report_fd, POLLIN, read_report, NULL);
   loop_watch(signal_fd, POLLIN, reap, NULL);
+  /* As with sshd, the session lasts while its pipes are open, and what it leaves in the background stays in the job. */
+  if (phase == GRACE && is_ssh_step) {
+    if (has_children && !is_killed && streams_have_open_pipe()) return;
+    phase = DRAINING;
+  }
   if (phase == GRACE) {
     if (has_children && is_terminating) return;
     if (has_children && now_ms() < grace_end_ms) return loop_wake_at(grace_end_ms);

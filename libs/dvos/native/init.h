@@ -57,6 +57,7 @@ void streams_close_output(int stream);
 void streams_resize(uint32_t rows, uint32_t columns);
 void streams_hang_up(void);
 bool streams_drain(void);
+bool streams_have_open_pipe(void);
 
 /* caller.c */
 void caller_open(const Command *command);

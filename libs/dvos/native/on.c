@@ -34,7 +34,7 @@ static int listener, signal_fd, strangers[MAX_STRANGERS], connections[CALLER_CON
 static Pump pumps[CALLER_CONNECTIONS];
 static Request request;
 static int last_signal;
-static bool is_console;
+static bool is_ssh_step, is_console;
 static const char *request_name;
 /*
  * A container must leave alone the input that it does not read, as in `while read name; do apptainer ...; done <list`. So it
@@ -239,7 +239,7 @@ static void prepare_request(const char *node, uint16_t port, char **arguments, b
   snprintf(text, sizeof text, "%d", port);
   request_add(&request, text);
   int terminals = is_remote_shell ? 0 : isatty(STDIN) | isatty(STDOUT) << 1 | isatty(STDERR) << 2;
-  snprintf(text, sizeof text, "%d", is_console ? IS_CONSOLE | 7 : terminals);
+  snprintf(text, sizeof text, "%d", (is_console ? IS_CONSOLE | 7 : terminals) | (is_ssh_step ? IS_SSH_STEP : 0));
   request_add(&request, text);
   for (int index = 0; index < MAX_SHOWN_ARGUMENTS && arguments[index]; index++) {
     snprintf(text, sizeof text, "%s", arguments[index]);
@@ -300,6 +300,8 @@ static const char *job_address_of(const char *host) {
 void on_job_host(const char *host, bool wants_console, char **arguments) {
   if (!(request.server = job_address_of(host))) fail(EXIT_OWN_FAILURE, "%s is not a node of this job", host);
   is_console = wants_console;
+  is_ssh_step = strcmp(getenv("DRVS_SSH_HOST") ?: "", host) == 0;
+  unsetenv("DRVS_SSH_HOST");
   send_size();
   run(getenv("DRVS_JOB_KEY"), arguments, true, true);
 }

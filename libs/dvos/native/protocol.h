@@ -34,7 +34,7 @@ enum { STDIN, STDOUT, STDERR, STREAMS };
 enum { SIGNAL_COMMAND = 256, SIGNAL_ALL = 512 };
 
 /* A command's flags. Bits 0 to 2 say which streams are terminals. */
-enum { HAS_STDIN = 8, IS_CONSOLE = 16, IS_PIPED_CONSOLE = 32 };
+enum { HAS_STDIN = 8, IS_CONSOLE = 16, IS_PIPED_CONSOLE = 32, IS_SSH_STEP = 64 };
 
 /*
  * A task that `on` started connects to it once for each standard stream, once for control and once for the command.

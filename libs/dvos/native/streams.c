@@ -216,6 +216,8 @@ bool streams_drain(void) {
   return is_done && spool.length == 0;
 }
 
+bool streams_have_open_pipe(void) { return sources[STDOUT].fd >= 0 || sources[STDERR].fd >= 0; }
+
 void streams_close_output(int stream) {
   for (Source *source = sources; source < sources + SOURCES; source++) {
     /* Closing the terminal hangs the command up, so it stays while it serves another stream. */

@@ -72,6 +72,15 @@ export function reachTests() {
   );
 
   test(
+    'a session waits for its output, and what it leaves in the background stays in the job',
+    async () => {
+      const leave = 'nohup sleep 987 >/dev/null 2>&1 & (sleep 1.5; echo late) &';
+      expect(await run(`${jump} node1 '${leave}'; ${jump} node1 'pkill -cf "^sleep 987"'`)).toBe('late\n1\n');
+    },
+    SLOW_MS,
+  );
+
+  test(
     'the client’s agent signs in the login task and in a job',
     async () => {
       const sign = 'ssh-add -L >/tmp/key.pub && ssh-add -T /tmp/key.pub && echo signed';

@@ -43,9 +43,8 @@ export const ssh: SlurmCommand = (deps, { args, user, env, pid, token }) => {
 
   const isTerminal = !/[Nf]/.test(flags) && (flags.includes('t') || (command === '' && !flags.includes('T')));
   const step = [
-    ...stepIn(place, isTerminal),
+    ...stepIn(place, isTerminal, agent ? [`SSH_AUTH_SOCK=${agent}`] : []),
     ...(/[Nfn]/.test(flags) ? ['--input=none'] : []),
-    ...(agent ? [`--export=ALL,SSH_AUTH_SOCK=${agent}`] : []),
     `--chdir=${env.HOME ?? '/'}`,
   ];
   const shell = flags.includes('N') ? [] : [env.SHELL ?? '/bin/sh', ...(command ? ['-c', command] : ['-l'])];
@@ -69,7 +68,7 @@ export const jobHostsOf = (deps: () => SlurmDeps): JobHosts => ({
         hint: '`squeue --me` lists your jobs and their nodes.',
       });
     const shell = env.SHELL ?? deps().launcher.defaultEnvironment(user).SHELL!;
-    const step = [...stepIn(place, !!session.terminal), `--export=ALL,SHELL=${shell}`];
+    const step = stepIn(place, !!session.terminal, [`SHELL=${shell}`]);
     // The login task runs $SHELL.
     return { ...session, argv: [name!, ...step, shell, ...args], env: { ...env, SHELL: SRUN } };
   },
@@ -83,9 +82,10 @@ function placesToEnter(deps: SlurmDeps, user: string, host: string): JobPlace[] 
   return jobPlacesAt(deps, user, host).sort((a, b) => rank(a) - rank(b));
 }
 
-/** The options of `srun`. */
-const stepIn = ({ job, part }: JobPlace, isTerminal: boolean): string[] => [
+/** The options of `srun`. DRVS_SSH_HOST makes the step end as a session of sshd does (native/on.c). */
+const stepIn = ({ job, part }: JobPlace, isTerminal: boolean, variables: string[]): string[] => [
   ...[`--jobid=${job.id}`, '--overlap', '--mpi=none', '-N1', '-n1'],
   ...[`-c${part.cpus}`, `-w${hostOf(part)}`, `-J${SSH_STEP}`],
+  `--export=${['ALL', `DRVS_SSH_HOST=${hostOf(part)}`, ...variables].join(',')}`,
   ...(isTerminal ? ['--pty'] : []),
 ];
