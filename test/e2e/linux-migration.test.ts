@@ -10,6 +10,7 @@ import {
   rmdirSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -381,23 +382,42 @@ describeAsRoot('The migration of linux tasks', () => {
       await isBack('node3');
     });
 
-    it('reports the loss of a task whose source dies, and resumes another from its checkpoint', async () => {
+    it('reports the loss of a task whose source dies, holds another until it may repeat its writes, and resumes a third with --restart', async () => {
       const saved = await startCounter('node2', 'saved', [], { checkpointEverySeconds: 1 });
+      const script = 'until [ -e saved.end ]; do sleep 0.1; done';
+      const restarting = await start('node2', ['sh', '-c', script], {
+        checkpointEverySeconds: 1,
+        restart: true,
+      });
       const countingSince = Date.now();
       await soon('a checkpoint of its counting is on record', async () => {
         const { records } = await readTaskJournal({ path: inPool('state'), guard: (work) => work() });
-        return records.find(({ pid }) => pid === saved).checkpoints.last.at > countingSince;
+        return [saved, restarting].every(
+          (each) => records.find(({ pid }) => pid === each).checkpoints.last?.at > countingSince,
+        );
       });
       const { pid, unlock, outcome } = await parkMove('source');
       const counted = numbersIn('source.log');
       killSupervisor('node2');
+      // The move has frozen the counter, which may not have written since its last checkpoint.
+      utimesSync(inPool('home', 'saved.log'), new Date(), new Date());
 
       expect((await outcome()).error?.message).toContain('lost');
       unlock();
       expect(await ending(pid)).toMatchObject({ exitCode: 137 });
-      await soon('it has resumed', async () =>
-        (await events(saved)).some(({ text }) => text.includes('resumed on')),
+      const resumes = (task: number) =>
+        soon(`${task} has resumed`, async () =>
+          (await events(task)).some(({ text }) => text.includes('resumed on')),
+        );
+      await resumes(restarting);
+      await soon('it is held', async () => (await row(saved)).checkpoints.held);
+      const logged = numbersIn('saved.log');
+      expect(logged).toEqual(logged.map((_, index) => index + 1));
+      expect((await stack.drvs('ps', 'lab')).stderr).toMatch(
+        new RegExp(`process ${saved} is held: /home/\\S+ has changed .* \`drvs kill lab ${saved} CONT\``),
       );
+      expect(await stack.drvs(...words(`kill lab ${saved} CONT`))).toMatchObject({ code: 0 });
+      await resumes(saved);
       await touch('saved.end');
       expect(await ending(saved)).toMatchObject({ exitCode: 0 });
 

@@ -54,6 +54,17 @@ describe('the screen of a DRVM', () => {
     expect(screen.getByTestId('output').textContent).toBe('<b>año</b> ROJO\n100%\n');
   });
 
+  it('says why a task is held, and resumes it after a confirmation', async () => {
+    const held = '/home/rows has changed since its checkpoint';
+    const checkpoints = { everySeconds: 60, lastAt: '2026-03-01T10:00:00Z', failure: null, held };
+    const processes = [aProcess({ pid: 7, state: 'waiting', checkpoints })];
+    const api = await show(aula, { api: { ...ofDrvmScreen(aDrvm(), processes), killProcess: true } });
+    await screen.findByText(new RegExp(held));
+    await user.click(screen.getByRole('button', { name: 'Resume process 7' }));
+    await user.click(within(await screen.findByRole('dialog')).getByRole('button', { name: 'Resume' }));
+    await waitFor(() => expect(api.callsOf('killProcess')).toMatchObject([{ pid: 7, signal: 'SIGCONT' }]));
+  });
+
   it('links to consoles only where the kind of DVOS has them', async () => {
     const kinds = Promise.withResolvers<object[]>();
     await show(aula, { api: { ...ofDrvmScreen(aDrvm({ dvos: 'batch' })), dvosKinds: kinds.promise } });

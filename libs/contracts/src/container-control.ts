@@ -250,6 +250,13 @@ export const ProcessRow = z.object({
       everySeconds: z.int(),
       lastAt: z.string().nullable().describe('When the checkpoint that it would resume from was taken'),
       failure: z.string().nullable().describe('Why the latest attempt failed; null if it did not'),
+      held: z
+        .string()
+        .nullable()
+        .optional()
+        .describe(
+          'Why it does not resume by itself. SIGCONT resumes it, and it then repeats its work since `lastAt`',
+        ),
     })
     .optional()
     .describe('Absent unless it takes periodic checkpoints'),

@@ -197,6 +197,8 @@ export const CheckpointServices = {
       defersLocks: z.boolean().optional(),
       /** Other tasks have run since it was suspended, and may have taken its locks. */
       isLate: z.boolean().optional(),
+      /** Of a periodic checkpoint: fails with `details.hasChanges` if the task may have written a file since. */
+      refusesChanges: z.boolean().optional(),
     }),
     result: z.object({
       awaitsLocks: z.boolean().optional(),

@@ -30,6 +30,14 @@ export function registerProcess(program: Command, shell: Shell): void {
         ...(rows.some(({ pinned }) => pinned !== undefined) && { PINNED }),
       };
       shell.table(rows, ended ? ENDED_COLUMNS : columns, 'no processes');
+      for (const { pid, checkpoints } of shell.isJson ? [] : rows) {
+        if (!checkpoints?.held) continue;
+        const kill = `drvs kill ${drvm} ${pid}`;
+        shell.note(
+          `drvs: process ${pid} is held: ${checkpoints.held}, so a resume could write results twice. ` +
+            `\`${kill} CONT\` resumes it, and \`${kill}\` ends it.`,
+        );
+      }
     });
 
   program
@@ -128,8 +136,9 @@ const PINNED = ({ pinned }: ProcessRow): string => pinned ?? '-';
 
 function CHECKPOINT({ checkpoints, pinned }: ProcessRow): string {
   if (!checkpoints) return '-';
-  const { lastAt, failure } = checkpoints;
+  const { lastAt, failure, held } = checkpoints;
   const last = lastAt === null ? 'none' : formatInstant(lastAt);
+  if (held) return `${last}, held`;
   if (failure === null) return last;
   return pinned !== undefined && failure.includes(pinned)
     ? `${last}, failing`

@@ -71,7 +71,7 @@ export function registerRun(program: Command, shell: Shell): void {
     .option('--no-replicate', 'do not, although the DRVM does so by default')
     .option(
       '--checkpoint-every <duration>',
-      'in a linux DRVM: save it this often (such as 30m), and resume it on another node if its node is lost',
+      'in a linux DRVM: save it this often (such as 30m), and resume it if its node is lost; if files have changed since, it is held unless it has --restart',
       parseDurationSeconds,
     )
     .option(

@@ -125,6 +125,7 @@ graphql(`
     checkpoints {
       lastAt
       failure
+      held
     }
   }
 `);

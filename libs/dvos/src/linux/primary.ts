@@ -2,7 +2,7 @@
 
 import { DrvsError, msg, taskAddress } from '@drvs/contracts';
 import { logFailure } from '../driver/log-failure.js';
-import type { DrvmMethod } from '../driver/methods.js';
+import type { DrvmMethod, Result } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
 import { accountMethods } from '../supervisor/people/account-methods.js';
 import { AccountTable } from '../supervisor/people/account-table.js';
@@ -15,8 +15,9 @@ import type { Handover } from '../supervisor/primary/task-table.js';
 import type { TermOptions } from '../supervisor/primary/term.js';
 import type { Primary } from '../supervisor/role.js';
 import { chargeCaller, enforceSharedMemory, startContainer } from './apptainer/container-tasks.js';
+import { prepareForRestore } from './before-restore.js';
 import { DiskGuard } from './disk-guard.js';
-import { holdJobsForRestore, jobMethods } from './job-methods.js';
+import { jobMethods } from './job-methods.js';
 import { Borrowing } from './jobs/borrowing.js';
 import { Callers } from './jobs/callers.js';
 import { isDisplaced, isRunning } from './jobs/job-record.js';
@@ -159,8 +160,15 @@ export class LinuxPrimary implements Primary {
         return { ...(await archives['archive.beginImport'](params, context)), takesQueue: true };
       },
       async 'archive.commitImport'(params, context) {
-        await holdJobsForRestore(withJobs);
-        return archives['archive.commitImport'](params, context);
+        const ofJobs = await prepareForRestore(withJobs);
+        const committed = await archives['archive.commitImport'](params, context);
+        const { warnings = [] } = committed as Result<'archive.commitImport'>;
+        return { warnings: [...warnings, ...ofJobs] };
+      },
+      'process.kill': async ({ pid, signal }) => {
+        const sent = parts.tasks.kill(pid, signal);
+        if (sent.signal === 'SIGCONT') await this.checkpoints.release(parts.table.known(pid));
+        return sent;
       },
       'task.checkMoves': ({ node }) => checkMoves(parts, node),
       'system.suspend': async (params) => {

@@ -147,6 +147,7 @@ async function openPrimary(handover?) {
   const files = {
     requireRoom: async () => {},
     append: async () => {},
+    methods: { 'archive.commitImport': async () => ({}) },
     poolSpace: async () => ({ spareBytes, freeBytes: spareBytes }),
     usage: { attach() {}, diskOf() {}, isOverLimit: () => false },
   };
@@ -248,6 +249,27 @@ afterEach(async () => {
   await primary.handOver(5_000);
   jest.restoreAllMocks();
   rmSync(path, { recursive: true, maxRetries: 3 });
+});
+
+test.each([
+  [true, { state: 'PENDING', reason: 'JobHeldUser', restarts: 1 }],
+  [false, { state: 'NODE_FAIL' }],
+])('a saved job does not outlive a restore of /home (may be requeued: %s)', async (mayRequeue, outcome) => {
+  const job = primary.jobs.table.find(1);
+  primary.jobs.table.submissionOf(job).mayRequeue = mayRequeue;
+  await primary.jobs.table.save(primary.jobs.table.submissionOf(job));
+  await saveAndWait();
+  expect(await call('archive.commitImport')).toEqual({
+    warnings: [expect.stringContaining('saved jobs that lost their checkpoints: 1')],
+  });
+  await failOver();
+  await reaches(outcome.state);
+  expect(rowOf()).toMatchObject({ ...outcome, detail: expect.stringContaining('checkpoint was discarded') });
+  expect(primary.system.parts.table.alive()).toEqual([]);
+  if (!mayRequeue) return;
+  await control('release');
+  await reaches('RUNNING');
+  expect(rowOf().pids).toEqual([4, 5]);
 });
 
 test('a saved job continues on other nodes with its container, and its wait does not count', async () => {

@@ -28,7 +28,7 @@ interface Schedule {
 }
 
 type CheckpointDeps = Parts<
-  'table' | 'nodes' | 'files' | 'stateFolder' | 'track' | 'announce' | 'acceptsWork'
+  'table' | 'nodes' | 'files' | 'stateFolder' | 'track' | 'announce' | 'acceptsWork' | 'spec'
 > &
   AttemptDeps & { freeze: Freeze };
 
@@ -67,10 +67,10 @@ export class Checkpoints {
     };
   }
 
-  /** How many tasks have failed to take their first checkpoint, or a later one more than once. */
+  /** How many tasks are held, or have failed to take their first checkpoint, or a later one more than once. */
   get failing(): number {
     return this.deps.table.alive().filter(({ record: { checkpoints } }) => {
-      return (checkpoints?.failures?.count ?? 0) > (checkpoints?.last ? 1 : 0);
+      return checkpoints?.held || (checkpoints?.failures?.count ?? 0) > (checkpoints?.last ? 1 : 0);
     }).length;
   }
 
@@ -202,8 +202,9 @@ export class Checkpoints {
     schedule.failure = kind;
   }
 
-  /** For a lost task of which no copy can be running. It stays lost until some node takes it. */
+  /** For a lost task of which no copy can be running. It stays lost while it is held, and until some node takes it. */
   resume(task: Task): void {
+    if (task.record.checkpoints!.held) return;
     const { refusals } = this.#scheduleOf(task);
     const nodes = this.deps.nodes.usable().filter(({ index }) => (refusals.get(index) ?? 0) <= Date.now());
     let node: NodeLoad;
@@ -216,19 +217,27 @@ export class Checkpoints {
     void this.deps.track(this.#resume(task, node));
   }
 
+  /** Lets a held task resume, and repeat its work since the checkpoint. */
+  async release(task: Task): Promise<void> {
+    if (!task.record.checkpoints?.held) return;
+    Object.assign(task.record.checkpoints, { held: undefined, isReleased: true });
+    await this.deps.table.save(task);
+  }
+
   async #resume(task: Task, { index, name }: NodeLoad): Promise<void> {
     const { deps } = this;
     const { record, command } = task;
     const [lost, last, schedule] = [record.lost!, record.checkpoints!.last!, this.#scheduleOf(task)];
     task.startAgainOn({ index, name });
     using attempt = new Attempt(deps, task);
+    const refusesChanges = !record.restart && !record.checkpoints!.isReleased;
     let wasTried = false;
     try {
       await deps.table.save(task);
       await deps.freeze.outside(async () => {
         await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
         wasTried = true;
-        await attempt.load(index, { stored: last.id });
+        await attempt.load(index, { stored: last.id, refusesChanges });
         await attempt.call(index, 'migration.release', {});
       }, task);
       await attempt.connect();
@@ -239,6 +248,7 @@ export class Checkpoints {
     }
     task.state = 'running';
     record.lost = undefined;
+    record.checkpoints!.isReleased = undefined;
     schedule.dueAt = Date.now() + record.checkpoints!.everySeconds * 1_000;
     task.changes.notify();
     deps.table.saveLater(task);
@@ -249,6 +259,10 @@ export class Checkpoints {
   }
 
   #resumeFailed(task: Task, error: DrvsError, wasTried: boolean): void {
+    if (error.details?.hasChanges) {
+      this.#hold(task, error.message);
+      return;
+    }
     const { record, command } = task;
     const [lost, schedule] = [record.lost!, this.#scheduleOf(task)];
     this.#reportOnce(task, `${command} cannot resume on ${record.node}: ${error.message}`);
@@ -261,5 +275,19 @@ export class Checkpoints {
     const reason = `${lost}, and it could not be resumed: ${error.message}`;
     if (task.isRecoverable) this.deps.tasks.lose(task, lost);
     else this.deps.tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
+  }
+
+  /** The notice also goes to the task's standard error, where an attached `drvs run` shows it. */
+  #hold(task: Task, reason: string): void {
+    const { tasks, spec, announce } = this.deps;
+    const { record, pid } = task;
+    const [kill, at] = [`drvs kill ${spec().drvmName} ${pid}`, new Date(record.checkpoints!.last!.at)];
+    const text =
+      `process ${pid} is held after a failure (${record.lost}): ${reason}, so a resume could write results twice. ` +
+      `\`${kill} CONT\` resumes it from ${at.toISOString()}, and \`${kill}\` ends it.`;
+    record.checkpoints!.held = reason;
+    task.log.append('stderr', Buffer.from(`drvs: ${text}\n`));
+    tasks.lose(task, record.lost!);
+    announce('process.migration-failed', task, text);
   }
 }

@@ -74,7 +74,11 @@ const MigrationMethods = {
   'checkpoint.reserve': { params: OfTask.extend({ stored: z.uuid() }), result: Done },
   /** Like `migration.receive`, from the pool. */
   'checkpoint.load': {
-    params: Attempt.extend({ stored: z.uuid(), isLate: z.boolean().optional() }),
+    params: Attempt.extend({
+      stored: z.uuid(),
+      isLate: z.boolean().optional(),
+      refusesChanges: z.boolean().optional(),
+    }),
     result: CheckpointServices['checkpoint.restore'].result.pick({ warning: true }),
   },
 } as const;

@@ -230,10 +230,10 @@ export class SliceMigration {
       if (attempt.copier) await this.#useStoredPages(attempt, stored);
       return {};
     });
-    servePeers(peers, 'checkpoint.load', async ({ id, stored, isLate }) => {
+    servePeers(peers, 'checkpoint.load', async ({ id, stored, ...options }) => {
       const attempt = this.#known(id);
       await this.#load(attempt, stored);
-      return { warning: (await this.#restore(attempt, isLate)).warning };
+      return { warning: (await this.#restore(attempt, options)).warning };
     });
   }
 
@@ -401,11 +401,14 @@ export class SliceMigration {
     return (await this.#track(attempt, () => this.agent('checkpoint.allocate', { id, ...file }))).bytes;
   }
 
-  #restore(attempt: Attempt, isLate?: boolean): Promise<{ awaitsLocks?: boolean; warning?: string }> {
+  #restore(
+    attempt: Attempt,
+    options: { isLate?: boolean; refusesChanges?: boolean } = {},
+  ): Promise<{ awaitsLocks?: boolean; warning?: string }> {
     const { task, parents, defersLocks } = attempt;
     const ancestors = parents.map(stateOf);
     const parent = ancestors.pop();
-    const params = { ...stateOf(attempt), task, parent, ancestors, defersLocks, isLate };
+    const params = { ...stateOf(attempt), task, parent, ancestors, defersLocks, ...options };
     return this.#track(attempt, () => this.agent('checkpoint.restore', params));
   }
 

@@ -51,6 +51,10 @@ export const TaskRecord = z.object({
       last: z.object({ id: z.uuid(), at: z.number() }).optional(),
       /** The attempts since `last`, and why the latest failed. */
       failures: z.object({ count: z.int(), reason: z.string() }).optional(),
+      /** Why it does not resume from `last` until its owner allows that. */
+      held: z.string().optional(),
+      /** Its owner has done so, for one resume. */
+      isReleased: z.boolean().optional(),
     })
     .optional(),
   /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */

@@ -470,7 +470,7 @@ export class Checkpoints {
     id: string,
     folder: CheckpointFolder,
     task: TaskIdentity,
-    { isReverting = false, defersLocks = false, isLate = false },
+    { isReverting = false, defersLocks = false, isLate = false, refusesChanges = false },
   ): Promise<string | undefined> {
     const [files, processes] = [new RestoredFiles(this.host, folder), new SavedProcesses(folder)];
     const { site } = files.saved.home;
@@ -480,7 +480,7 @@ export class Checkpoints {
     if (!folder.hasBegun('restore')) {
       if (files.saved.home.account?.uid !== task.account?.uid)
         throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: it is of another account');
-      await files.beforeRestore();
+      await files.beforeRestore(refusesChanges);
       plan = processes.planRestore();
       const replacedMiB = Math.ceil(
         Math.min(files.saved.deleted.replacedBytes, MAX_COPIED_BYTES) / 1_048_576,

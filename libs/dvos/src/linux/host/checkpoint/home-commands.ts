@@ -46,6 +46,17 @@ export async function runInHome(
   return unlessHung(home.poolFolder, execute('sh', args, { input }));
 }
 
+/** Runs `script` in `/home` with `args` as they are, from `$0` on. @returns its output */
+export function runAsAccount(
+  home: Home,
+  script: string,
+  args: readonly string[],
+  timeoutMs: number,
+): Promise<string> {
+  const command = ['-c', AS_USER, 'sh', ...userOf(home), 'sh', '-c', script, ...args];
+  return unlessHung(home.poolFolder, execute('sh', command, { timeoutMs }), timeoutMs);
+}
+
 /** Appends as many of a file's first `bytes` as the user can read to a file of the host. */
 export async function appendFromHome(home: Home, path: string, bytes: number, target: string): Promise<void> {
   const read = ['sh', '-c', 'head -c "$0" "$1" || true', String(bytes), argumentOf(path)];

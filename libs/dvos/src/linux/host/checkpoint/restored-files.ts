@@ -1,7 +1,7 @@
 /** At the target: does for a task's files what CRIU does not, so that the task finds them as it left them or does not run. */
 
 import { join } from 'node:path';
-import { homeOf, type Localizable, msg, siteFolderPath } from '@drvs/contracts';
+import { homeOf, type Localizable, msg, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
@@ -14,6 +14,7 @@ import { type Home, viewOf } from './home-commands.js';
 import { HomeProgramCopies } from './home-programs.js';
 import { HostFileCopies } from './host-files.js';
 import { identityRisk } from './identity-risks.js';
+import { requireUnchanged } from './later-changes.js';
 import { pinnedError, watchObstacle } from './obstacles.js';
 import { isInAny, isInHome, openFilesOf } from './open-files.js';
 import { isRepairing } from './repairs.js';
@@ -41,8 +42,8 @@ export class RestoredFiles {
   }
 
   /** Edits the checkpoint for this node. */
-  async beforeRestore(): Promise<void> {
-    const { sharedMemory } = this.saved.findings ?? {};
+  async beforeRestore(refusesChanges = false): Promise<void> {
+    const { sharedMemory, ranOnAt } = this.saved.findings ?? {};
     if (sharedMemory !== undefined && !this.saved.isPoolLocal) throw pinnedError(sharedMemory);
     // A source that takes its task back has nothing outdated, and must not fail here.
     if (!this.folder.hasBegun('dump')) {
@@ -56,6 +57,8 @@ export class RestoredFiles {
           );
         await this.#dropCachedNames(path);
       }
+      if (refusesChanges && ranOnAt !== undefined)
+        await requireUnchanged(this.saved.home, ranOnAt, writablePathsOf(this.saved.siteFolders));
       await new HomeProgramCopies(this.saved).useChanged();
     }
     await new HostFileCopies(this.folder).useDiffering();

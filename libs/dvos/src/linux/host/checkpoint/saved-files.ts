@@ -46,6 +46,8 @@ const Findings = z.object({
   sharedMemory: z.string().optional(),
   /** Since when its inotify watches lack events. */
   unwatchedSinceMs: z.number(),
+  /** Of a periodic checkpoint: when the task ran on, by the pool's clock. Releases up to 0.5 did not record it. */
+  ranOnAt: z.string().optional(),
   /** Of the watched folders whose times the move itself changes. */
   listings: z.record(z.string(), z.string()).optional(),
   /** The folders above those that it has removed from its own file systems, and still uses. */

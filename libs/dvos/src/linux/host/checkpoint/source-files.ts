@@ -10,6 +10,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { identityObstacle, identityRisk } from './identity-risks.js';
+import { poolTime } from './later-changes.js';
 import { mappedLockObstacle } from './mapped-locks.js';
 import {
   connectionObstacle,
@@ -104,6 +105,8 @@ export class SourceFiles {
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
     findings.site = await this.#examineSite(files, siteFolders);
+    // Last, because an NFS client writes back the files that are examined.
+    if (purpose === 'checkpoint') findings.ranOnAt = await poolTime(this.home.poolFolder);
     this.saved.record(findings);
     if (purpose === 'move') await this.saved.onSocketFiles('setAside');
     return findings;

@@ -1,7 +1,8 @@
 'use client';
 import { ActionIcon, Button, Group, Text, UnstyledButton } from '@mantine/core';
 import { IconArrowsExchange, IconX } from '@tabler/icons-react';
-import { useFormatter, useTranslations } from 'next-intl';
+import dynamic from 'next/dynamic';
+import { useTranslations } from 'next-intl';
 import { memo, type ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
 import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
@@ -15,6 +16,10 @@ import { Table } from '@/parts/table';
 import { useWords } from '@/parts/use-words';
 import { DRAGGED_PROCESS } from './dragged-process';
 import { isProgram } from './is-program';
+
+const CheckpointNote = dynamic(() => import('./checkpoint-note').then((loaded) => loaded.CheckpointNote), {
+  ssr: false,
+});
 
 const FIELDS = ['pid', 'node', 'state', 'cpuMs', 'memoryBytes', 'command', 'pinned'] as const;
 
@@ -71,6 +76,7 @@ export function ProcessTable({
           {processes.map((process) => (
             <Row
               key={process.pid}
+              drvm={drvm}
               process={process}
               isChosen={process.pid === chosenPid}
               isMarked={marked.some(({ pid }) => pid === process.pid)}
@@ -104,7 +110,10 @@ export function ProcessTable({
 }
 
 interface RowProps
-  extends Pick<TableProps, 'mayChange' | 'mayMigrate' | 'onChoose' | 'onMark' | 'onMigrate' | 'onDragged'> {
+  extends Pick<
+    TableProps,
+    'drvm' | 'mayChange' | 'mayMigrate' | 'onChoose' | 'onMark' | 'onMigrate' | 'onDragged'
+  > {
   process: Process;
   isChosen: boolean;
   isMarked: boolean;
@@ -119,10 +128,12 @@ const isSame = (before: RowProps, after: RowProps): boolean =>
   before.mayMigrate === after.mayMigrate &&
   before.process.checkpoints?.lastAt === after.process.checkpoints?.lastAt &&
   before.process.checkpoints?.failure === after.process.checkpoints?.failure &&
+  before.process.checkpoints?.held === after.process.checkpoints?.held &&
   FIELDS.every((field) => before.process[field] === after.process[field]);
 
 /** Drawn again only when something of its process has changed: of many, most sleep. */
 const Row = memo(function Row({
+  drvm,
   process,
   isChosen,
   isMarked,
@@ -185,7 +196,9 @@ const Row = memo(function Row({
       <td>
         <StateBadge state={process.state} size="xs" />
         {process.pinned && <PinnedNote english={process.pinned} />}
-        {process.checkpoints && <CheckpointNote {...process.checkpoints} />}
+        {process.checkpoints && (
+          <CheckpointNote {...process.checkpoints} drvm={drvm} pid={process.pid} mayChange={mayChange} />
+        )}
       </td>
       <td className="figure">{duration(process.cpuMs)}</td>
       <td className="figure">{bytes(process.memoryBytes)}</td>
@@ -229,28 +242,6 @@ function PinnedNote({ english }: { english: string }): ReactNode {
   return (
     <Text size="xs" c="dimmed" miw={100} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
       {t('pinned', { reason })}
-    </Text>
-  );
-}
-
-function CheckpointNote({ lastAt, failure }: NonNullable<Process['checkpoints']>) {
-  const translate = useErrorText();
-  const t = useTranslations('processes');
-  const format = useFormatter();
-  const last = lastAt
-    ? t('lastCheckpoint', {
-        at: format.dateTime(new Date(lastAt), { dateStyle: 'short', timeStyle: 'short' }),
-      })
-    : t('noCheckpoint');
-  return (
-    <Text
-      size="xs"
-      c={failure ? 'red' : 'dimmed'}
-      maw={220}
-      lineClamp={3}
-      title={failure ? translate(failure) : undefined}
-    >
-      {last} {failure && t('checkpointFailed', { reason: translate(failure) })}
     </Text>
   );
 }
