@@ -2,7 +2,13 @@
  * When a request that failed is sent again. An API that restarts comes back; a node behind it may; a refusal stays what
  * it is. Changes carry an Idempotency-Key, so that sending one again does not make it twice.
  */
-import { DrvsError, IDEMPOTENCY_KEY_HELD_MS } from '@drvs/contracts';
+import {
+  DrvsError,
+  IDEMPOTENCY_KEY_HELD_MS,
+  isInconclusive,
+  isOutcomeUnknown,
+  OUTCOME_UNKNOWN,
+} from '@drvs/contracts';
 
 export interface RetryLimits {
   /** How long a first request is retried without a response: an API that restarts needs about ten seconds. */
@@ -36,6 +42,8 @@ export interface RetryOptions {
   signal?: AbortSignal;
   /** How long to retry without a response; 0 disables retries. */
   retryMs?: number;
+  /** It submits a job or starts a program. Once it may have been accepted, it is repeated until its outcome is known. */
+  isSubmission?: boolean;
 }
 
 /** Retries the requests of one client, which share the knowledge of whether the API has ever responded. */
@@ -55,10 +63,11 @@ export class Retries {
    * Attempts until one succeeds or it is of no use.
    * @throws what the last attempt threw
    */
-  async run<T>(attempt: () => Promise<T>, { signal, retryMs }: RetryOptions = {}): Promise<T> {
+  async run<T>(attempt: () => Promise<T>, { signal, retryMs, isSubmission }: RetryOptions = {}): Promise<T> {
     const { tellAfterMs, firstPauseMs, longestPauseMs } = this.limits;
     const began = performance.now();
     let isReported = false;
+    let isInDoubt = false;
     const endSilence = (): void => {
       if (isReported) this.onSilence(null);
     };
@@ -70,10 +79,13 @@ export class Retries {
         return result;
       } catch (error) {
         signal?.throwIfAborted();
-        const patienceMs = retryMs === 0 ? 0 : this.#patienceMs(error, retryMs);
+        isInDoubt ||= isSubmission === true && mayHaveArrived(error);
+        const staysInDoubt = isInDoubt && (isPassing(error) || isInconclusive(error));
+        const patienceMs =
+          retryMs === 0 ? 0 : staysInDoubt ? (retryMs ?? FOLLOW_RETRY_MS) : this.#patienceMs(error, retryMs);
         if (performance.now() + pauseMs > began + patienceMs) {
           endSilence();
-          throw error;
+          throw isInDoubt && !isVerdict(error) ? outcomeUnknown(error as Error) : error;
         }
         if (performance.now() - began > tellAfterMs) {
           isReported = true;
@@ -140,6 +152,30 @@ export function isPassing(error: unknown): boolean {
   if (/^(terminated|other side closed|aborted)$/.test(message)) return true;
   if (Array.isArray(errors) && errors.some(isPassing)) return true;
   return isPassing(cause);
+}
+
+/** Without a connection, nothing was sent. */
+const NOT_CONNECTED = new Set(['ECONNREFUSED', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']);
+
+function mayHaveArrived(error: unknown): boolean {
+  if (!isPassing(error)) return isOutcomeUnknown(error);
+  const { code, cause } = error as NodeJS.ErrnoException;
+  return !NOT_CONNECTED.has(code ?? (cause as NodeJS.ErrnoException | undefined)?.code ?? '');
+}
+
+/** The request itself was refused. The API gives other errors, as for a stopped DRVM, without asking the DRVM for the key. */
+const isVerdict = (error: unknown): boolean =>
+  error instanceof DrvsError && (error.code === 'NotFound' || [400, 422].includes(error.status));
+
+function outcomeUnknown(cause: Error): DrvsError {
+  const message = isOutcomeUnknown(cause)
+    ? cause.message
+    : `it is not known whether the DRVM accepted the request: ${cause.message}`;
+  return new DrvsError(cause instanceof DrvsError ? cause.code : 'Timeout', message, {
+    hint: 'Before you repeat it, look for it in `drvs job list --all` or `drvs runs`.',
+    details: OUTCOME_UNKNOWN,
+    cause,
+  });
 }
 
 /** The API is there, the node behind it is not (yet). */

@@ -1,4 +1,5 @@
 import { DrvsError, type ErrorBody } from './errors.js';
+import { OUTCOME_UNKNOWN } from './idempotency.js';
 import { parseRequestId } from './request-id.js';
 
 /**
@@ -184,7 +185,7 @@ export class RpcPeer {
     params?: unknown,
     options: RpcCallOptions = {},
   ): Promise<RpcReply<R>> {
-    if (this.#closed !== null) throw this.#gone(method);
+    if (this.#closed !== null) throw this.#gone(`${method} was not done`);
     options.signal?.throwIfAborted();
     const id = this.#nextId++;
     const timeoutMs = options.timeoutMs ?? 30_000;
@@ -203,6 +204,7 @@ export class RpcPeer {
                 new DrvsError(
                   'Timeout',
                   `${this.name} did not answer ${method} within ${Math.round(timeoutMs)} ms`,
+                  { details: OUTCOME_UNKNOWN },
                 ),
               ),
             timeoutMs,
@@ -232,14 +234,11 @@ export class RpcPeer {
     else pipe.send(encodeFrame(header, body));
   }
 
-  #gone(method: string): DrvsError {
-    return new DrvsError(
-      'NodeUnreachable',
-      `${this.name} is not connected (${this.#closed}); ${method} was not done`,
-      {
-        hint: 'Try again when it is back; see `drvs node list` or `drvs status`.',
-      },
-    );
+  #gone(outcome: string, details?: typeof OUTCOME_UNKNOWN): DrvsError {
+    return new DrvsError('NodeUnreachable', `${this.name} is not connected (${this.#closed}); ${outcome}`, {
+      hint: 'Try again when it is back; see `drvs node list` or `drvs status`.',
+      details,
+    });
   }
 
   #receive(frame: Uint8Array): void {
@@ -367,7 +366,8 @@ export class RpcPeer {
   #close(reason: string): void {
     if (this.#closed !== null) return;
     this.#closed = reason;
-    for (const call of this.#calls.values()) call.reject(this.#gone('the call'));
+    for (const call of this.#calls.values())
+      call.reject(this.#gone('the call got no response', OUTCOME_UNKNOWN));
     this.#calls.clear();
     for (const request of this.#requests.values()) request.abort.abort();
     for (const listener of this.#closedListeners) listener(reason);

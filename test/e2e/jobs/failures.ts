@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
 import { signalSupervisor } from '../linux-cluster/failover.js';
-import { exitOf, SLOW_MS, stack, start, untilWhole } from '../linux-cluster/lab.js';
+import { exitOf, primaryNode, SLOW_MS, stack, start, until, untilWhole } from '../linux-cluster/lab.js';
 import {
   completed,
   gate,
@@ -25,6 +25,38 @@ async function startJob(options, name) {
 }
 
 export function failureTests() {
+  test('a job or a run whose client gives up on a frozen primary never starts', async () => {
+    const [primary, script] = [await primaryNode(), '#!/bin/sh\necho ran >> abandoned\n'];
+    const client = new AbortController();
+    const post = (path, body) =>
+      fetch(`${stack.url}/api/v1/drvms/lab/${path}`, {
+        method: 'POST',
+        headers: { authorization: `Bearer ${stack.token}`, 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+        signal: client.signal,
+      }).catch(({ name }) => name);
+    const [last] = (await stack.rest('GET', 'audit?limit=1')).body.items;
+    const untilAudited = (stage) =>
+      until(`both have ${stage}`, async () => {
+        const { items } = (await stack.rest('GET', 'audit?limit=50')).body;
+        const actions = items.filter(({ id }) => Number(id) > Number(last.id)).map(({ action }) => action);
+        return [`job.submit.${stage}`, `process.start.${stage}`].every((each) => actions.includes(each));
+      });
+    await signalSupervisor(primary, 'SIGSTOP');
+    try {
+      const requests = [post('jobs', { script }), post('processes', { program: 'sh', args: ['-c', script] })];
+      await untilAudited('requested');
+      client.abort();
+      expect(await Promise.all(requests)).toEqual(['AbortError', 'AbortError']);
+      await untilAudited('failed');
+    } finally {
+      await signalSupervisor(primary, 'SIGCONT');
+    }
+    await completed(await submit('-J repeat', script));
+    await untilEmpty();
+    expect(read('abandoned')).toBe('ran\n');
+  });
+
   test('with the primary’s node, only the jobs there are lost, and requeued unless they refuse', async () => {
     const requeued = await startJob('-w node1', 'lost');
     const refusing = await startJob('-w node1 --no-requeue', 'lost');

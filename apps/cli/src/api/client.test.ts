@@ -45,6 +45,30 @@ describe('the client of the REST interface', () => {
     );
   });
 
+  test.each([
+    [201, 'Created', { id: '7' }],
+    [409, 'StateConflict', { message: expect.stringContaining('it is not known whether') }],
+    [400, 'InvalidInput', { message: 'no' }],
+  ])(
+    'a submission whose response was lost is repeated until the response is %d',
+    async (status, code, outcome) => {
+      let tries = 0;
+      await withPeer(
+        (_, response) => {
+          if (++tries === 1) response.socket?.destroy();
+          else if (tries === 2) problem(response, 504, 'Timeout', 'the primary is silent');
+          else if (status === 201) json(response, { id: '7' }, status);
+          else problem(response, status, code, 'no');
+        },
+        async (client, peer) => {
+          const submitted = client.post('/drvms/{drvm}/jobs', { drvm: 'lab', body: {}, isSubmission: true });
+          expect(await submitted.catch((error) => error)).toMatchObject(outcome);
+          expect(new Set(peer.asked.map(({ headers }) => headers['idempotency-key'])).size).toBe(1);
+        },
+      );
+    },
+  );
+
   test('path parameters are encoded, unset query parameters omitted, and a POST has a body by default', async () => {
     await withPeer(
       (_, response) => json(response, {}),

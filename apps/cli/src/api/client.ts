@@ -55,6 +55,8 @@ interface SendOptions {
   idempotencyKey?: string;
   /** 0 for no second try. */
   retryMs?: number;
+  /** As in `RetryOptions`. */
+  isSubmission?: boolean;
   /** How long the response may take to begin while the API is alive; eleven minutes by default. */
   silenceMs?: number;
 }

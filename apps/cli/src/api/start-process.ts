@@ -33,6 +33,7 @@ export async function startProcess(
       drvm,
       body: request,
       idempotencyKey: request.requestKey,
+      isSubmission: true,
     });
   } finally {
     clearInterval(timer);

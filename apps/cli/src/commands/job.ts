@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type JobAction, type JobRow, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
+import { type JobAction, type JobRow, MAX_JOB_SCRIPT_BYTES, type SubmitJob } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { isLocalFile } from '../api/upload.js';
 import { Exit, Failure } from '../failure.js';
@@ -22,6 +22,12 @@ const ACTIONS: Record<JobAction, string> = {
   release: 'let a held job start',
   requeue: 'run a job again from its beginning',
 };
+
+function submit(shell: Shell, drvm: string, request: SubmitJob): Promise<JobRow> {
+  const requestKey = randomUUID();
+  const body = { ...request, requestKey };
+  return shell.api.post('/drvms/{drvm}/jobs', { drvm, body, idempotencyKey: requestKey, isSubmission: true });
+}
 
 export function registerJob(program: Command, shell: Shell): void {
   const jobs = program.command('job').description('submit and follow Slurm scripts in a linux DRVM');
@@ -53,9 +59,7 @@ export function registerJob(program: Command, shell: Shell): void {
         options: string[],
         { arg, wait }: { arg: string[]; wait?: boolean },
       ) => {
-        const requestKey = randomUUID();
-        const body = { ...(await scriptOf(shell, file)), options, args: arg, requestKey };
-        const job = await shell.api.post('/drvms/{drvm}/jobs', { drvm, body, idempotencyKey: requestKey });
+        const job = await submit(shell, drvm, { ...(await scriptOf(shell, file)), options, args: arg });
         const id = job.id.split('_')[0]!;
         for (const notice of job.notices) shell.note(`drvs: ${notice}`);
         if (!wait) return shell.result(job, () => `Submitted batch job ${id}\n`);
@@ -113,9 +117,7 @@ export function registerJob(program: Command, shell: Shell): void {
     .argument('[sbatch-options...]', 'these override its options')
     .allowUnknownOption()
     .action(async (drvm: string, like: string, options: string[]) => {
-      const requestKey = randomUUID();
-      const body = { like, options, args: [], requestKey };
-      const job = await shell.api.post('/drvms/{drvm}/jobs', { drvm, body, idempotencyKey: requestKey });
+      const job = await submit(shell, drvm, { like, options, args: [] });
       shell.result(job, () => `Submitted batch job ${job.id.split('_')[0]}\n`);
     });
 

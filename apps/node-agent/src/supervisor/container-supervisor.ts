@@ -265,7 +265,11 @@ export class ContainerSupervisor {
         throw new DrvsError(
           'ContainerUnreachable',
           `the container of DRVM ${this.drvmId} exited during ${method}; the outcome is unknown`,
-          { hint: 'It is restarting. Check the current state, then try again.', cause: error },
+          {
+            hint: 'It is restarting. Check the current state, then try again.',
+            details: error.details,
+            cause: error,
+          },
         );
       }
       throw error;

@@ -11,7 +11,7 @@ import { type DrainDeps, planDrain } from './jobs/drain-plan.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
-import { hasEnded, holdForOwner, type Job } from './jobs/job-record.js';
+import { hasEnded, type Job } from './jobs/job-record.js';
 import { jobReport } from './jobs/job-report.js';
 import { type JobActor, requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
@@ -20,7 +20,7 @@ import { tasksOf } from './jobs/job-tasks.js';
 import { roomsToLend } from './jobs/loans.js';
 import { projectsOf } from './jobs/projects.js';
 import { dailyUsageOf, type UsageMeter } from './jobs/usage-meter.js';
-import { isRestored, type QueueBackupMethods } from './queue-backup.js';
+import type { QueueBackupMethods } from './queue-backup.js';
 import type { SlurmDeps } from './slurm/invocation.js';
 
 const MAX_UNFIT_JOBS = 100;
@@ -46,9 +46,9 @@ export function jobMethods(
     );
   };
   return {
-    'job.submit': async (params) => jobRow(deps, { job: await submitJob(deps, params) }),
-    'job.submitLike': async ({ like, ...params }) =>
-      jobRow(deps, { job: await submitLike(deps, one(like).job, params) }),
+    'job.submit': async (params, { signal }) => jobRow(deps, { job: await submitJob(deps, params, signal) }),
+    'job.submitLike': async ({ like, ...params }, { signal }) =>
+      jobRow(deps, { job: await submitLike(deps, one(like).job, params, signal) }),
     'job.list': ({ phase, user, before, limit }) =>
       (phase === 'active' ? table.active() : table.all())
         .filter(
@@ -136,13 +136,4 @@ function requeueableOn({ jobs: { table } }: JobMethodDeps, node: string): Job[] 
   const isHere = (job: Job): boolean =>
     job.state === 'RUNNING' && !job.run!.stop && job.run!.parts.some((part) => part.node === node);
   return table.active().filter((job) => isHere(job) && table.submissionOf(job).mayRequeue);
-}
-
-/** They were submitted for the files that a restore replaces, and could overwrite those that it brings back. */
-export function holdJobsForRestore(deps: JobMethodDeps): Promise<void> {
-  const all = deps.jobs.table
-    .active()
-    .filter((job) => !isRestored(job))
-    .map((job) => ({ job }));
-  return changeJobs(deps, all, (job) => holdForOwner(job, 'held because /home was restored from a backup'));
 }

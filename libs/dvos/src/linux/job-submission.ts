@@ -16,11 +16,25 @@ type SubmitDeps = Parts<'files'> & SlurmDeps;
 type Request = Params<'job.submit'>;
 
 /** @throws JobError */
-export const submitJob = (deps: SubmitDeps, request: Request): Promise<Job> =>
-  submit(deps, request, invocationOf(deps, request));
+export const submitJob = async (deps: SubmitDeps, request: Request, signal: AbortSignal): Promise<Job> =>
+  (await repeatedJobOf(deps, request)) ?? submit(deps, request, invocationOf(deps, request), signal);
+
+/** Asked first: a request that was accepted must not fail when it is repeated, as after its script was removed. */
+const repeatedJobOf = ({ jobs }: SubmitDeps, request: Request): Promise<Job | undefined> =>
+  jobs.submittedWith(tokenOf(request));
+
+const tokenOf = ({ user, requestKey = randomUUID() }: Pick<Request, 'user' | 'requestKey'>): string =>
+  `${user} ${requestKey}`;
 
 /** Submits what an earlier job of the person was submitted with, less what `request` overrides. @throws JobError */
-export async function submitLike(deps: SubmitDeps, earlier: Job, request: Request): Promise<Job> {
+export async function submitLike(
+  deps: SubmitDeps,
+  earlier: Job,
+  request: Request,
+  signal: AbortSignal,
+): Promise<Job> {
+  const repeated = await repeatedJobOf(deps, request);
+  if (repeated) return repeated;
   if (!isOwn(deps, earlier, request.user)) throw denied('only its owner can submit a job again');
   const { script, argv, env, cwd, umask, options } = await batchPayloadOf(deps, earlier);
   if (options === undefined)
@@ -34,17 +48,22 @@ export async function submitLike(deps: SubmitDeps, earlier: Job, request: Reques
     path: request.path ?? (earlier.name || 'sbatch'),
     args,
   });
-  return submit(deps, request, {
-    ...invocation,
-    earlierOptions: options,
-    env: Object.fromEntries(Object.entries(env).filter(([name]) => !SET_BY_SBATCH.test(name))),
-    cwd: env.SLURM_SUBMIT_DIR ?? cwd,
-    umask: umask ?? invocation.umask,
-    read: async (path) =>
-      !hasOwnScript && path === (earlier.name || 'sbatch')
-        ? Buffer.from(script!, 'base64')
-        : invocation.read(path),
-  });
+  return submit(
+    deps,
+    request,
+    {
+      ...invocation,
+      earlierOptions: options,
+      env: Object.fromEntries(Object.entries(env).filter(([name]) => !SET_BY_SBATCH.test(name))),
+      cwd: env.SLURM_SUBMIT_DIR ?? cwd,
+      umask: umask ?? invocation.umask,
+      read: async (path) =>
+        !hasOwnScript && path === (earlier.name || 'sbatch')
+          ? Buffer.from(script!, 'base64')
+          : invocation.read(path),
+    },
+    signal,
+  );
 }
 
 /** They repeat options, which the new submission may change. */
@@ -74,13 +93,18 @@ function batchPayloadOf({ jobs: { table } }: SubmitDeps, job: Job): Promise<Payl
   throw new JobError(`job ${job.id} is no batch job, and has no script`, { code: 'NotFound' });
 }
 
-async function submit(deps: SubmitDeps, params: Request, invocation: Invocation): Promise<Job> {
+async function submit(
+  deps: SubmitDeps,
+  params: Request,
+  invocation: Invocation,
+  signal: AbortSignal,
+): Promise<Job> {
   requireOnlyOptions(params.options);
   const { options, request } = await deps.jobs.pacer.run(params.user, () => batchJobOf(deps, invocation));
   const local = ['wait', 'test-only'].find((name) => options.has(name));
   if (local) throw new JobError(`--${local} works only with sbatch in a task`);
   if (params.script !== undefined || invocation.earlierOptions) request.submission.command = undefined;
-  return deps.jobs.submit(request);
+  return deps.jobs.submit(request, signal);
 }
 
 function invocationOf(
@@ -108,7 +132,7 @@ function invocationOf(
     env: launcher.defaultEnvironment(user),
     cwd: home,
     umask: 0o022,
-    token: `${user} ${requestKey ?? randomUUID()}`,
+    token: tokenOf({ user, requestKey }),
     async read(path) {
       if (script !== undefined || path === '') return Buffer.from(script ?? '');
       const file = await files

@@ -130,6 +130,14 @@ export class PoolJournal<Entry> extends Journal<Entry> {
     return this.#next;
   }
 
+  /** Replaces the file by the present table, which drops the entries that have left it. */
+  rewrite(): Promise<void> {
+    return this.#writes.run(() => {
+      this.roomBytes = -1;
+      return this.#write();
+    });
+  }
+
   async #write(): Promise<void> {
     this.#next = null;
     const { text, isRewrite, done } = this.nextWrite([...this.#changed]);

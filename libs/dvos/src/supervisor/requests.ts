@@ -1,6 +1,14 @@
 /** Routes requests about the whole DRVM to the primary, and retries them while that moves. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, hasTag, isSession, policyOf, type RpcContext } from '@drvs/contracts';
+import {
+  DrvsError,
+  hasTag,
+  isInconclusive,
+  isSession,
+  OUTCOME_UNKNOWN,
+  policyOf,
+  type RpcContext,
+} from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { ForwardedCall, PrimaryUnreachable, redirectTargetOf } from '../driver/forwarded-call.js';
@@ -43,7 +51,11 @@ export class Requests {
         if (place !== null) role.learn(place);
         const hasMoved = role.place.epoch > epoch;
         const isGone = DrvsError.from(error).code === 'NodeUnreachable' && call.isRepeatable && hasMoved;
-        if (attempt >= MAX_ATTEMPTS || (place === null && !isGone)) throw error;
+        if (attempt >= MAX_ATTEMPTS || (place === null && !isGone)) {
+          // A former primary may have accepted it.
+          if (attempt === 1 || policyOf(method).retry !== 'with-key' || !isInconclusive(error)) throw error;
+          throw DrvsError.fromBody({ ...DrvsError.from(error).toBody(), details: OUTCOME_UNKNOWN });
+        }
         if (!hasMoved) await delay(RETRY_MS);
       }
     }

@@ -8,10 +8,13 @@ import {
   type Page,
   SubmitJob,
 } from '@drvs/contracts';
-import { Get, Param, Post } from '@nestjs/common';
+import { Get, Param, Post, Res } from '@nestjs/common';
+import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
+import { hangUpSignal } from '../../platform/http/hang-up.js';
+import { requestKeyOf } from '../../platform/http/idempotency.interceptor.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { JobOutputQuery, JobQuery, JobQueueService } from './job-queue.service.js';
@@ -42,15 +45,17 @@ export class JobQueueController {
     description: 'As `sbatch` would in the caller’s home, with the default environment of tasks.',
     status: 201,
     response: JobRow,
-    problems: ['StateConflict', 'InsufficientResources', 'ContainerUnreachable'],
-    idempotent: true,
+    problems: ['StateConflict', 'InsufficientResources', 'ContainerUnreachable', 'NodeUnreachable'],
+    idempotent: 'in-primary',
   })
   submit(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @ParsedBody(SubmitJob) request: SubmitJob,
+    @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<JobRow> {
-    return this.jobs.submit(actor, drvm, request);
+    const requestKey = request.requestKey ?? requestKeyOf(reply.request);
+    return this.jobs.submit(actor, drvm, { ...request, requestKey }, hangUpSignal(reply));
   }
 
   @Get('jobs/:job')

@@ -9,7 +9,8 @@ import {
   JobUsage,
   SubmitJob,
 } from '@drvs/contracts';
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -22,6 +23,7 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { JobOverviewService } from './job-overview.service.js';
 import { JobOutputQuery, JobQueueService } from './job-queue.service.js';
 
@@ -111,8 +113,14 @@ export class JobQueueResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('input', { type: () => SubmitJobInput }) input: object,
+    @Context() { reply }: GraphqlContext,
   ): Promise<JobRow> {
-    return this.service.submit(actor, drvm, SubmitJob.parse(withoutNulls(input)));
+    return this.service.submit(
+      actor,
+      drvm,
+      SubmitJob.parse(withoutNulls(input)),
+      reply && hangUpSignal(reply),
+    );
   }
 
   @Mutation(() => Job)

@@ -9,6 +9,7 @@ import {
   JobStream,
   type JobUsage,
   type Page,
+  type RpcCallOptions,
   type SubmitJob,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -19,6 +20,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { requireQueue } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
+import { ASK_FOR_MS, submitOnce } from '../processes/submit-once.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { personOf, submitterIdOf } from '../state/person.js';
 
@@ -73,18 +75,24 @@ export class JobQueueService {
     actor: Actor,
     drvm: string,
     { requestKey = randomUUID(), like, ...request }: SubmitJob,
+    signal?: AbortSignal,
   ): Promise<JobRow> {
     const found = await this.#toChange(actor, drvm);
     const params = { ...request, requestKey, user: personOf(actor), personId: submitterIdOf(actor) };
-    const submit = async (): Promise<JobRow> => {
+    const send = async (options: RpcCallOptions): Promise<JobRow> => {
       const reply =
         like === undefined
-          ? this.primary.call(found, 'job.submit', params)
-          : this.primary.call(found, 'job.submitLike', {
-              ...params,
-              like,
-              options: [...elementOptions(like), ...params.options],
-            });
+          ? this.primary.call(found, 'job.submit', params, options)
+          : this.primary.call(
+              found,
+              'job.submitLike',
+              {
+                ...params,
+                like,
+                options: [...elementOptions(like), ...params.options],
+              },
+              options,
+            );
       return (await reply).result;
     };
     return this.audit.around(
@@ -93,7 +101,7 @@ export class JobQueueService {
       `drvm/${found.name}`,
       found.tenantId,
       {},
-      submit,
+      () => submitOnce(send, { requestKey, timeoutMs: ASK_FOR_MS, signal }),
       ({ number, name }) => ({ job: number, name }),
     );
   }

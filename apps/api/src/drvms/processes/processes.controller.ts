@@ -6,12 +6,13 @@ import {
   ProcessRow,
   StartProcess,
 } from '@drvs/contracts';
-import { Get, Param, Post, Req, Res } from '@nestjs/common';
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import { Get, Param, Post, Res } from '@nestjs/common';
+import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
+import { requestKeyOf } from '../../platform/http/idempotency.interceptor.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ParsedBody, ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
@@ -84,17 +85,16 @@ export class ProcessesController {
     response: Started,
     status: 201,
     problems: [...ON_FIRST_USE, 'NotWebAssembly', 'UnsupportedModule', 'ProgramTooLarge'],
-    idempotent: true,
+    idempotent: 'in-primary',
   })
   start(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @ParsedBody(StartProcess) request: z.infer<typeof StartProcess>,
-    @Req() { headers }: FastifyRequest,
+    @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<z.infer<typeof Started>> {
-    const key = headers['idempotency-key'];
-    const requestKey = request.requestKey ?? (typeof key === 'string' ? key : undefined);
-    return this.processes.start(actor, drvm, { ...request, requestKey });
+    const requestKey = request.requestKey ?? requestKeyOf(reply.request);
+    return this.processes.start(actor, drvm, { ...request, requestKey }, hangUpSignal(reply));
   }
 
   @Get('migration-preview')

@@ -23,6 +23,7 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { foundPage, orElse } from '../../platform/graphql/found-page.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
 import { Drvm } from '../state/drvms.types.js';
 import { outputChunks, textOf } from './output-text.js';
@@ -111,10 +112,11 @@ export class ProcessesResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('input') { env, ...rest }: RunProgramInput,
+    @Context() { reply }: GraphqlContext,
   ): Promise<Process> {
     const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
     const request = StartProcess.parse({ ...withoutNulls(rest), env: variables });
-    return this.service.startAndShow(actor, drvm, request);
+    return this.service.startAndShow(actor, drvm, request, reply && hangUpSignal(reply));
   }
 
   @Mutation(() => Boolean)

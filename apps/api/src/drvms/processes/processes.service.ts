@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import {
   capabilitiesOf,
   DrvsError,
@@ -38,6 +39,7 @@ import {
   requireQueue,
 } from './open-nodes.js';
 import { PrimaryService } from './primary.service.js';
+import { submitOnce } from './submit-once.js';
 
 /** A piece of what a process wrote: bytes of one stream, at their offset in all that it wrote. */
 export interface OutputPiece {
@@ -100,7 +102,12 @@ export class ProcessesService {
     });
   }
 
-  async start(actor: Actor, drvm: string, request: StartProcess): Promise<{ pid: number; node: string }> {
+  async start(
+    actor: Actor,
+    drvm: string,
+    request: StartProcess,
+    signal?: AbortSignal,
+  ): Promise<{ pid: number; node: string }> {
     requirePermission(actor, 'process:write');
     const found = await this.primary.use(actor, drvm, 'use');
     checkStart(request, found.dvos);
@@ -118,13 +125,26 @@ export class ProcessesService {
       replicate: replicate || undefined,
       avoid: [...request.avoid, ...nodesToAvoid(found)],
     };
+    const { requestKey = randomUUID() } = request;
+    // The other kinds neither withdraw a start nor keep its key through a crash.
+    const start = () =>
+      capabilitiesOf(found.dvos).nativePrograms
+        ? submitOnce(
+            (options) => this.primary.call(found, 'process.start', { ...params, requestKey }, options),
+            {
+              requestKey,
+              timeoutMs: START_TIMEOUT_MS,
+              signal,
+            },
+          )
+        : this.primary.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS });
     const { result } = await this.audit.around(
       actor,
       'process.start',
       `drvm/${found.name}`,
       found.tenantId,
       { program: request.program },
-      () => this.primary.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS }),
+      start,
       (reply) => reply.result,
     );
     const personId = peopleSettingsOf(found.request).accounts && this.primary.askerOf(found)?.id;
@@ -240,17 +260,28 @@ export class ProcessesService {
   }
 
   /** Starts a program and returns its process, also when that has ended by then and is no longer listed. */
-  async startAndShow(actor: Actor, drvm: string, request: StartProcess): Promise<ProcessRow> {
+  async startAndShow(
+    actor: Actor,
+    drvm: string,
+    request: StartProcess,
+    signal?: AbortSignal,
+  ): Promise<ProcessRow> {
     const startedAt = new Date().toISOString();
-    const { pid, node } = await this.start(actor, drvm, request);
-    const listed = (await this.list(actor, drvm)).find((process) => process.pid === pid);
+    const { pid, node } = await this.start(actor, drvm, request, signal);
+    // It has started, and an error would make the caller start it again.
+    const rows = await this.list(actor, drvm).catch(() => null);
+    const listed = rows?.find((process) => process.pid === pid);
     if (listed) return listed;
-    const exit = await this.wait(actor, drvm, pid, ENDED_WITHIN_MS, AbortSignal.timeout(ENDED_WITHIN_MS * 2));
+    const exit =
+      rows &&
+      (await this.wait(actor, drvm, pid, ENDED_WITHIN_MS, AbortSignal.timeout(ENDED_WITHIN_MS * 2)).catch(
+        () => null,
+      ));
     return {
       pid,
       ppid: 0,
       node,
-      state: exit === null && isQueued(request) ? 'waiting' : 'zombie',
+      state: rows === null ? 'starting' : exit === null && isQueued(request) ? 'waiting' : 'zombie',
       cpuMs: 0,
       memoryBytes: 0,
       command: [request.name ?? request.program, ...request.args].join(' '),

@@ -29,6 +29,8 @@ interface StoredResponse {
 @Injectable()
 export class IdempotencyInterceptor implements NestInterceptor {
   readonly #log = new Logger('Idempotency');
+  /** Whether the handler may run again while the first request has no stored response. */
+  protected readonly isRepeatable: boolean = false;
 
   constructor(
     private readonly database: Database,
@@ -61,9 +63,7 @@ export class IdempotencyInterceptor implements NestInterceptor {
     if (!actor) throw new DrvsError('NotAuthenticated', 'no one is signed in');
     const owner = `${actorLabel(actor)}#${actor.tokenId ?? actor.userId ?? ''}`;
     const id = { actor_key: { actor: owner, key } };
-    const requestHash = createHash('sha256')
-      .update(JSON.stringify([request.method, request.url, request.body ?? null]))
-      .digest('hex');
+    const requestHash = hashOf(request);
     const { unrestricted } = this.database;
     const staleBefore = new Date(Date.now() - IDEMPOTENCY_KEY_HELD_MS);
     await unrestricted.idempotencyKey.deleteMany({
@@ -73,7 +73,11 @@ export class IdempotencyInterceptor implements NestInterceptor {
       data: { actor: owner, key, requestHash },
       skipDuplicates: true,
     });
-    if (count === 0) return this.#replay(reply, id.actor_key, requestHash);
+    const isRepeated = async (): Promise<boolean> =>
+      this.isRepeatable &&
+      (await unrestricted.idempotencyKey.count({ where: { actor: owner, key, requestHash, status: null } })) >
+        0;
+    if (count === 0 && !(await isRepeated())) return this.#replay(reply, id.actor_key, requestHash);
     try {
       const body: unknown = await lastValueFrom(next.handle(), { defaultValue: undefined });
       const headers: Record<string, string> = {};
@@ -123,6 +127,23 @@ export class IdempotencyInterceptor implements NestInterceptor {
     return body;
   }
 }
+
+/** The DRVM's primary knows the key too, and can tell the outcome of a request that an API process left unfinished. */
+@Injectable()
+export class SubmissionInterceptor extends IdempotencyInterceptor {
+  protected override readonly isRepeatable = true;
+}
+
+/** For the primary, which does not compare requests, and may remember a key for longer than the API. */
+export function requestKeyOf(request: FastifyRequest): string | undefined {
+  const key = request.headers['idempotency-key'];
+  return typeof key === 'string' ? hashOf(request, key) : undefined;
+}
+
+const hashOf = ({ method, url, body }: FastifyRequest, ...more: string[]): string =>
+  createHash('sha256')
+    .update(JSON.stringify([method, url, body ?? null, ...more]))
+    .digest('hex');
 
 function isStreamed(request: FastifyRequest): boolean {
   const type = request.headers['content-type'];

@@ -13,7 +13,7 @@ import {
 } from '@nestjs/swagger';
 import { z } from 'zod';
 import { IfMatch } from '../http/etag.js';
-import { IdempotencyInterceptor } from '../http/idempotency.interceptor.js';
+import { IdempotencyInterceptor, SubmissionInterceptor } from '../http/idempotency.interceptor.js';
 import type { JsonSchema } from './examples.js';
 
 export interface EndpointDescription {
@@ -34,8 +34,8 @@ export interface EndpointDescription {
    */
   problems?: readonly ErrorCode[];
   isPublic?: boolean;
-  /** A change that honours Idempotency-Key. */
-  idempotent?: boolean;
+  /** A change that honours Idempotency-Key. `in-primary`: its handler passes the key on to the DRVM's primary. */
+  idempotent?: boolean | 'in-primary';
 }
 
 /** Where the codes of `problems` wait in the decorators' metadata for the document to be put together. */
@@ -67,7 +67,8 @@ export const Endpoint =
   (...method) => {
     plainParameterTypes(...method);
     HttpCode(description.status ?? 200)(...method);
-    if (description.idempotent) UseInterceptors(IdempotencyInterceptor)(...method);
+    if (description.idempotent === 'in-primary') UseInterceptors(SubmissionInterceptor)(...method);
+    else if (description.idempotent) UseInterceptors(IdempotencyInterceptor)(...method);
     undescribed.push(() => openApiDecorator(description)(...method));
   };
 

@@ -165,13 +165,22 @@ export class JobTable {
     return this.save(...new Set(jobs.map((job) => this.submissionOf(job))), ...jobs);
   }
 
-  /** Resolves when they are durable. After a failure, the table is without them. */
-  async add(submission: Submission, jobs: readonly Job[]): Promise<void> {
+  /**
+   * Resolves when they are durable. After a failure, the table is without them.
+   * @param store runs the write, and may repeat it
+   */
+  async add(
+    submission: Submission,
+    jobs: readonly Job[],
+    store = (write: () => Promise<void>): Promise<void> => write(),
+  ): Promise<void> {
     for (const job of jobs) this.#insert(job, submission);
     try {
-      await this.save(submission, ...jobs);
+      await store(() => this.save(submission, ...jobs));
     } catch (error) {
       for (const job of [...this.membersOf(submission.id)]) this.#forget(job);
+      // The journal may have them, and the next primary would run them.
+      await this.#journal.rewrite().catch(logFailure('withdrawing a job'));
       throw error;
     }
   }

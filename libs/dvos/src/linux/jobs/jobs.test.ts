@@ -108,18 +108,21 @@ afterEach(async () => {
   rmSync(path, { recursive: true, maxRetries: 3 });
 });
 
-const submit = (cpus: number, submission = {}, job = {}): Promise<Job> =>
-  primary.jobs.submit({
-    submission: {
-      kind: 'batch',
-      user: 'ana',
-      cwd: '/home',
-      request: { ranks: 1, cpusPerRank: cpus, minParts: 1, maxParts: 1, memoryMiB: 64 },
-      ...submission,
+const submit = (cpus: number, submission = {}, job = {}, signal?: AbortSignal): Promise<Job> =>
+  primary.jobs.submit(
+    {
+      submission: {
+        kind: 'batch',
+        user: 'ana',
+        cwd: '/home',
+        request: { ranks: 1, cpusPerRank: cpus, minParts: 1, maxParts: 1, memoryMiB: 64 },
+        ...submission,
+      },
+      job: { name: 'job', ...job },
+      payload: { argv: [], env: {}, cwd: '/home', stdin: false, script: btoa('#!/bin/sh\n') },
     },
-    job: { name: 'job', ...job },
-    payload: { argv: [], env: {}, cwd: '/home', stdin: false, script: btoa('#!/bin/sh\n') },
-  });
+    signal,
+  );
 
 async function until(isMet: () => boolean): Promise<void> {
   expect(await poll(isMet, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
@@ -191,6 +194,42 @@ test('a job that no node can hold is refused', async () => {
 test('a repeated submission with the same key makes one job', async () => {
   const [first, second] = await Promise.all([1, 1].map((cpus) => submit(cpus, { requestKey: 'key' })));
   expect(second).toBe(first);
+});
+
+test('a submission is withdrawn if its caller gives up before it is durable, and its repeat makes one job', async () => {
+  const caller = new AbortController();
+  const { table } = primary.jobs;
+  const save = table.save.bind(table);
+  jest
+    .spyOn(table, 'save')
+    .mockImplementationOnce((...entries) => save(...entries).then(() => caller.abort()));
+  await expect(submit(1, { requestKey: 'key' }, {}, caller.signal)).rejects.toThrow('aborted');
+  expect([table.all(), (await JobTable.read({ path, guard: (work) => work() })).all()]).toEqual([[], []]);
+
+  const [withdrawn, repeat] = [
+    submit(1, { requestKey: 'key' }, {}, caller.signal),
+    submit(1, { requestKey: 'key' }),
+  ];
+  await expect(withdrawn).rejects.toThrow('aborted');
+  await reaches(await repeat, 'RUNNING');
+  expect(table.all()).toHaveLength(1);
+});
+
+test('a submission whose write to the pool times out waits for the outcome', async () => {
+  const hang = new DrvsError('Timeout', 'the storage pool is not responding');
+  jest.spyOn(primary.jobs.table, 'save').mockRejectedValueOnce(hang);
+  await reaches(await submit(1), 'RUNNING');
+});
+
+test('a task whose caller has given up gets no command, and its repeat runs', async () => {
+  const { launcher, table } = primary.system.parts;
+  const request = { argv: ['sh'], node: null, caller: {}, requestKey: 'key' };
+  const [withdrawn, repeat] = [
+    launcher.start({ ...request, signal: AbortSignal.abort() }),
+    launcher.start(request),
+  ];
+  await expect(withdrawn).rejects.toMatchObject({ code: 'Cancelled' });
+  expect([await repeat]).toEqual(table.alive());
 });
 
 test('a job whose afterok dependency has failed never starts', async () => {
@@ -721,7 +760,11 @@ describe('a job that is submitted again', () => {
     const { jobs, runs, scheduling, system } = primary;
     return jobMethods({ ...system.parts, jobs, runs, scheduling } as never);
   };
-  const again = (user, options = []) => methods()['job.submitLike']({ like: '1', user, options, args: [] });
+  const again = (user, options = []) =>
+    methods()['job.submitLike'](
+      { like: '1', user, options, args: [] },
+      { signal: new AbortController().signal },
+    );
 
   beforeEach(async () => {
     await reopen({ accounts: 'personal' });

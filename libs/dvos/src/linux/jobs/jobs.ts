@@ -3,6 +3,8 @@
  * the jobs with their tasks and asks the scheduler what to start, so a new primary needs only the two journals.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DrvsError } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -20,6 +22,7 @@ import { requireRoom } from './queue-room.js';
 import { ScratchSpace } from './scratch-space.js';
 
 const PASS_EVERY_MS = 1_000;
+const STORE_RETRY_MS = 1_000;
 /** With a long queue, the next pass waits this many times as long as the last one took. */
 const REST_FACTOR = 4;
 /** Scripts are on the pool, not in memory, so they weigh less. */
@@ -41,7 +44,7 @@ export class Jobs {
   isContended = false;
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
   readonly #busy = new Set<Job>();
-  readonly #submitting = new Map<string, Promise<Job>>();
+  readonly #byKey = new KeyedQueue();
   /** By person. Their submissions take turns, so they cannot pass a limit together, or fill the pool's queue of writes. */
   readonly #turns = new KeyedQueue();
   #timer: NodeJS.Timeout | undefined;
@@ -58,15 +61,20 @@ export class Jobs {
     deps.signal.addEventListener('abort', () => clearInterval(timer));
   }
 
-  /** Resolves when it is durable. The same `requestKey` twice submits once. @throws JobError */
-  async submit(request: NewJob): Promise<Job> {
+  /**
+   * Resolves when it is durable. The same `requestKey` twice submits once.
+   * @param signal its caller has stopped waiting. Until the job is durable, that withdraws it.
+   * @throws JobError
+   */
+  async submit(request: NewJob, signal?: AbortSignal): Promise<Job> {
     const { requestKey } = request.submission;
-    if (requestKey === undefined) return this.#submit(request);
-    const known = this.#submitting.get(requestKey) ?? this.table.byKey(requestKey);
-    if (known !== undefined) return known;
-    const submitting = this.#submit(request).finally(() => this.#submitting.delete(requestKey));
-    this.#submitting.set(requestKey, submitting);
-    return submitting;
+    if (requestKey === undefined) return this.#submit(request, signal);
+    return this.#byKey.run(requestKey, () => this.table.byKey(requestKey) ?? this.#submit(request, signal));
+  }
+
+  /** The job of an earlier request, once that has ended. */
+  submittedWith(requestKey: string): Promise<Job | undefined> {
+    return this.#byKey.run(requestKey, () => this.table.byKey(requestKey));
   }
 
   /** Gives a new job the defaults of the queue's policy. @throws JobError if it could never start */
@@ -94,14 +102,14 @@ export class Jobs {
     requireWithinPolicy(deps.spec().linux?.queue ?? {}, demandOf({}, submission, largestSliceCpus(deps)));
   }
 
-  async #submit(request: NewJob): Promise<Job> {
-    const { job, stored } = await this.#turns.run(request.submission.user, () => this.#add(request));
+  async #submit(request: NewJob, signal?: AbortSignal): Promise<Job> {
+    const { job, stored } = await this.#turns.run(request.submission.user, () => this.#add(request, signal));
     await stored;
     return job;
   }
 
   /** The turn ends before the journal is written, so that submissions can share a write. */
-  async #add(request: NewJob): Promise<{ job: Job; stored: Promise<void> }> {
+  async #add(request: NewJob, signal?: AbortSignal): Promise<{ job: Job; stored: Promise<void> }> {
     const { submission, job: fields, payload } = request;
     const { table, deps } = this;
     const owner = deps.people.accountOf(submission.user);
@@ -116,14 +124,31 @@ export class Jobs {
       Math.floor(JSON.stringify(payload ?? null).length / PAYLOAD_BYTES_PER_WEIGHT);
     requireRoom(table, submission.user, { jobs: count, records, weight });
     await deps.files.requireRoom(owner?.uid);
+    signal?.throwIfAborted();
     const id = table.nextId();
     if (payload) await table.payloads.write(id, payload);
     const job: Job = { ...fields, id, submission: id, state: 'PENDING' };
     const jobs = isCorresponding ? this.#elementsOf(job) : [job];
     const stored = this.whileBusy(jobs, () =>
-      table.add({ ...submission, owner, id, at: Date.now(), weight }, jobs),
+      table.add({ ...submission, owner, id, at: Date.now(), weight }, jobs, async (write) => {
+        await this.#untilPoolResponds(write);
+        signal?.throwIfAborted();
+      }),
     );
     return { job: jobs[0]!, stored };
+  }
+
+  /** A write to a pool that hangs may still complete, so its timeout decides nothing. */
+  async #untilPoolResponds(write: () => Promise<void>): Promise<void> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        if (DrvsError.from(error).code !== 'Timeout') throw error;
+      }
+      await sleep(STORE_RETRY_MS, undefined, { ref: false });
+      this.deps.signal.throwIfAborted();
+    }
   }
 
   /** With `aftercorr`, each element of an array has a dependency of its own. */

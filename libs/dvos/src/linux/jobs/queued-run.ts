@@ -45,15 +45,18 @@ export async function queueRun(
     gpus: gpus || undefined,
     nodes: node === null ? undefined : [node],
   };
-  const { id } = await jobs.submit({
-    submission: { kind: 'run', user, personId: asked.personId, account: project, request, cwd },
-    job: {
-      name: task.command.slice(0, MAX_NAME_CHARACTERS).replace(/\p{Cc}/gu, ' '),
-      pid: task.pid,
-      limitSeconds: minutes && minutes * 60,
+  const { id } = await jobs.submit(
+    {
+      submission: { kind: 'run', user, personId: asked.personId, account: project, request, cwd },
+      job: {
+        name: task.command.slice(0, MAX_NAME_CHARACTERS).replace(/\p{Cc}/gu, ' '),
+        pid: task.pid,
+        limitSeconds: minutes && minutes * 60,
+      },
+      payload: { argv: [...argv], env, cwd, stdin, terminals: terminals && [...terminals] },
     },
-    payload: { argv: [...argv], env, cwd, stdin, terminals: terminals && [...terminals] },
-  });
+    asked.signal,
+  );
   task.record.job = id;
   await table.save(task);
 }

@@ -53,7 +53,7 @@ export const sbatch: SlurmCommand = async (deps, invocation) => {
     ];
   }
   const { submission: id } = await deps
-    .whileUnderWay(() => deps.jobs.submit(request))
+    .whileUnderWay(() => deps.jobs.submit(request, invocation.signal))
     .catch((error: unknown) => {
       throw error instanceof JobError ? new JobError(FAILED + error.message, { hint: error.hint }) : error;
     });

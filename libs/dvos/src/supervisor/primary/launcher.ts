@@ -2,7 +2,7 @@
 
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
-import { DrvsError, homeOf, MAX_TASKS, msg } from '@drvs/contracts';
+import { DrvsError, homeOf, isOutcomeUnknown, MAX_TASKS, msg } from '@drvs/contracts';
 import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
@@ -71,17 +71,27 @@ export class Launcher {
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */
   async start(given: TaskRequest): Promise<Task> {
-    // One person's key must not lead to the task of another.
-    const account = this.deps.people.accountOf(given.user);
-    const request =
-      account && given.requestKey ? { ...given, requestKey: `${account.uid} ${given.requestKey}` } : given;
-    const { requestKey } = request;
-    if (requestKey === undefined) return this.#start(request);
-    const known = this.#starting.get(requestKey) ?? this.deps.table.findByRequestKey(requestKey);
+    const requestKey = this.#keyOf(given);
+    if (requestKey === undefined) return this.#start(given);
+    // The earlier request may be withdrawn, which says nothing about this one.
+    while (this.#starting.has(requestKey)) await Promise.allSettled([this.#starting.get(requestKey)]);
+    const known = this.deps.table.findByRequestKey(requestKey);
     if (known !== undefined) return known;
-    const starting = this.#start(request).finally(() => this.#starting.delete(requestKey));
+    const starting = this.#start({ ...given, requestKey }).finally(() => this.#starting.delete(requestKey));
     this.#starting.set(requestKey, starting);
     return starting;
+  }
+
+  /** Whether a request with this key has a task. */
+  knows(request: Pick<TaskRequest, 'user' | 'requestKey'>): boolean {
+    const requestKey = this.#keyOf(request);
+    return requestKey !== undefined && this.deps.table.findByRequestKey(requestKey) !== undefined;
+  }
+
+  /** One person's key must not lead to the task of another. */
+  #keyOf({ user, requestKey }: Pick<TaskRequest, 'user' | 'requestKey'>): string | undefined {
+    const account = this.deps.people.accountOf(user);
+    return account && requestKey ? `${account.uid} ${requestKey}` : requestKey;
   }
 
   async #start(request: TaskRequest): Promise<Task> {
@@ -99,7 +109,7 @@ export class Launcher {
         await this.deps.queueRun(task, request, command);
         return task;
       }
-      await this.launch(task, command);
+      await this.launch(task, command, request.signal);
       const { command: shown, record } = task;
       if (record.ppid === 0)
         this.deps.announce('process.started', task, `${shown} started on ${record.node}`, { command: shown });
@@ -110,7 +120,10 @@ export class Launcher {
       task.record.temporaryFiles = undefined;
       task.screen = null;
       tasks.abort(task, `it could not be started: ${DrvsError.from(error).message}`);
-      throw error;
+      // A node that has not responded never got the command, so the outcome is known.
+      throw isOutcomeUnknown(error)
+        ? DrvsError.fromBody({ ...DrvsError.from(error).toBody(), details: undefined })
+        : error;
     }
     return task;
   }
@@ -213,7 +226,7 @@ export class Launcher {
   }
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */
-  async launch(task: Task, command: Command): Promise<void> {
+  async launch(task: Task, command: Command, signal?: AbortSignal): Promise<void> {
     const { places, table, nodes, outsideFreeze } = this.deps;
     const { session, identity, index, record } = task;
     record.outputBase = task.log.end;
@@ -225,6 +238,7 @@ export class Launcher {
     }, task.uid);
     const [started] = await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;
+    if (signal?.aborted) throw new DrvsError('Cancelled', 'its caller has stopped waiting');
     const reserved = record.reservation && {
       cpuMilli: record.reservation.cpus * 1_000,
       memoryLimitBytes: record.reservation.memoryMiB * 1_048_576,

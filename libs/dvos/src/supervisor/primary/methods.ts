@@ -29,10 +29,13 @@ export const processMethods = (
   deps: UsageDeps & Parts<'launcher' | 'streams' | 'uploads' | 'people'>,
   rows: () => ProcessRow[],
 ): ProcessMethods & OptionalMethods['streamedInput'] & StoredOutputMethods => ({
-  async 'process.start'({ program, args, stdinPath, ...request }) {
-    await deps.uploads.requireRoom(deps.people.accountOf(request.user)?.uid);
+  async 'process.start'({ program, args, stdinPath, ...request }, { signal }) {
+    // A request that was accepted must not fail when it is repeated.
+    if (!deps.launcher.knows(request))
+      await deps.uploads.requireRoom(deps.people.accountOf(request.user)?.uid);
     const { pid, record } = await deps.launcher.start({
       ...request,
+      signal,
       rights: taskRightsOf(request),
       argv: [program, ...args],
       stdinPath: stdinPath ?? undefined,

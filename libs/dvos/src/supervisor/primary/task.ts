@@ -75,6 +75,8 @@ export interface TaskRequest
   readonly restart?: boolean;
   readonly checkpointEverySeconds?: number;
   readonly attach?: Attach;
+  /** Its caller has stopped waiting. Until the program runs or waits in the job queue, that withdraws it. */
+  readonly signal?: AbortSignal;
   /** With either, it waits in the job queue. */
   readonly cpus?: number;
   readonly memoryMiB?: number;
@@ -280,7 +282,9 @@ export class Task {
       .join(' and ');
     const place = this.isPostponed
       ? `a node that can resume it: ${this.record.suspended!.postponed}`
-      : 'a node';
+      : checkpoints?.held
+        ? 'its owner to resume or end it'
+        : 'a node';
     const wait = awaited ? `${awaited} to return or be fenced` : place;
     return {
       pid,
@@ -304,6 +308,7 @@ export class Task {
             everySeconds: checkpoints.everySeconds,
             lastAt: checkpoints.last ? new Date(checkpoints.last.at).toISOString() : null,
             failure: checkpoints.failures?.reason ?? null,
+            held: checkpoints.held ?? null,
           },
         }),
     };
