@@ -16,6 +16,7 @@ import { eventually, type Stack, words } from '../support/stack.js';
 jest.setTimeout(600_000);
 let stack: Stack;
 let channel: Awaited<ReturnType<typeof startCondaChannel>>;
+let hashes: Record<'coursetools' | 'helper', string>;
 
 const tool = (version) => ({
   name: 'tool',
@@ -75,8 +76,10 @@ describeAsRoot('A software environment', () => {
       await Promise.all([program('runc'), program('cc')]);
       channel = await startCondaChannel(PACKAGES);
       stack = await startLinuxStack(2, { ...channel.variables, DRVS_SSH_PORT: '0' });
-      await channel.publish({ name: 'coursetools', version: '1.2', requires: ['helper'] });
-      await channel.publish({ name: 'helper', version: '1' });
+      hashes = {
+        coursetools: await channel.publish({ name: 'coursetools', version: '1.2', requires: ['helper'] }),
+        helper: await channel.publish({ name: 'helper', version: '1' }),
+      };
       await stack.rest('PUT', 'settings/environments.pipIndex', { value: channel.pipIndex });
       await drvs('environment build stats tool=1 scripted --tenant fisica');
       await drvs(
@@ -129,6 +132,50 @@ urllib.request.urlopen('http://${host}/')`;
       expect(await printedBy(script)).toBe('tool 1 mode1\ntool 1 mode1\nhello\ntool 1 mode1\ntool 1 mode1\n');
     });
 
+    test("and the department's others are chosen by conda and module, in jobs and logins", async () => {
+      const packages = [channel.explicit('tool-2-0.tar.bz2')];
+      const file = Buffer.from(['@EXPLICIT', ...packages].join('\n')).toString('base64');
+      const planned = (await stack.rest('POST', 'environment-plans', { file })).body.packages;
+      const request = {
+        name: 'other',
+        tenant: 'fisica',
+        packages: [...planned, "variable::NOTE=it's $HOME"],
+      };
+      await succeed(stack, 'environments', request);
+      const script = `#!/bin/bash
+set -eu
+source ~/.bashrc
+module purge; module load anaconda3/2024; module load other; tool; module list; module avail; module unload other; tool
+NOTE=mine; conda activate other; echo "$CONDA_DEFAULT_ENV $NOTE \${ONLY_IN_1-}"; srun tool; bash -lc tool
+conda deactivate; echo "$CONDA_DEFAULT_ENV $NOTE $ONLY_IN_1"
+(eval "$(conda shell.bash hook)"; conda activate other; tool)
+(source "$(conda info --base)/etc/profile.d/conda.sh"; conda activate other; tool)
+(source activate other; tool)
+srun conda run -n other tool
+conda activate stats; module purge; tool
+module load gcc || conda activate typo
+echo unreachable
+`;
+      await putFile(stack, 'lab', '/home/choose.sh', script);
+      const output = await printedBy(`sbatch --wait -o a.out choose.sh >/dev/null; echo $?; cat a.out
+        sbatch --wait --export=NONE -o b.out --wrap 'module load other; tool; conda activate base; tool' >/dev/null; cat b.out
+        env -u BASH_ENV bash -lc 'conda activate other; tool'`);
+      const [first, second] = ['tool 1 mode1', 'tool 2 mode2'];
+      const unknown = (command, name) => [
+        `${command}: this DRVM has no environment ${name}. It has: other stats `,
+        expect.stringMatching(/^Choose/),
+      ];
+      expect(output.trimEnd().split('\n')).toEqual([
+        ...['1', expect.stringContaining('anaconda3/2024 loads no packages')],
+        ...[second, 'Currently Loaded Modules:', '  1) other', 'other', 'stats', first],
+        ...["other it's $HOME ", second, second, 'stats mine yes'],
+        ...[second, second, second, second, first],
+        ...[...unknown('module', 'gcc'), ...unknown('conda', 'typo')],
+        ...[second, first, second],
+      ]);
+      await drvs('environment delete other --yes');
+    });
+
     test('changes for new tasks, while a task keeps its version through a move and a suspension', async () => {
       const script =
         'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc "tool; env | grep ONLY_IN_.="';
@@ -166,9 +213,29 @@ urllib.request.urlopen('http://${host}/')`;
 
       test('an unknown package', () => expectRefusal(['tool', 'tol'], /conda-forge has no tol /));
       test('a package of a channel that is not allowed', async () => {
-        await expectRefusal(['lab::aligner'], /conda-forge has no aligner /);
-        expect((await build('lab::aligner')).error.hint).toMatch(/left out: lab\..*environments\.channels/);
+        const file = Buffer.from('channels: [conda-forge, lab]\ndependencies: [aligner]').toString('base64');
+        const { error } = await operate(stack, 'POST', 'environments', {
+          name: 'stats',
+          tenant: 'fisica',
+          replace: true,
+          file,
+        });
+        expect(error.message).toMatch(/conda-forge has no aligner .*lines: 2/);
+        expect(error.hint).toMatch(/left out: lab\..*environments\.channels/);
       });
+      test('a file of conda with another hash', () =>
+        expectRefusal([`tool=1=0 --hash=md5:${'0'.repeat(32)}`], /do not match their hashes: tool=1=0$/));
+      test('a file of pip with another hash', () =>
+        expectRefusal(
+          ['python=0.3', `pip::helper==1 ${hashes.coursetools}`],
+          /do not match their hashes: pip::helper==1$/,
+        ));
+      labTest('a dependency without a hash', () =>
+        expectRefusal(
+          ['python=0.3', `pip::coursetools==1.2 ${hashes.coursetools}`],
+          /lack an exact version or a hash.*: helper$/,
+        ),
+      );
       test('a package that needs a newer glibc', () => expectRefusal(['future'], /future/));
       labTest('a release that the index of pip lacks', () =>
         expectRefusal(['python=0.3', 'pip::coursetools==9'], /index has no pip::coursetools==9 /),
@@ -244,6 +311,19 @@ urllib.request.urlopen('http://${host}/')`;
         expect(readdirSync(folder()).filter((name) => name.endsWith('.part'))).toEqual([]);
         await soon('tasks start', async () => (await printedBy('tool')) === 'tool 2 mode2\n');
       });
+    });
+
+    labTest('is built with the hashes and the options of its packages of pip', async () => {
+      const candidate = await channel.publish({ name: 'candidate', version: '2rc1' });
+      await channel.publish({ name: 'candidate', version: '1' });
+      const built = async (...packages) => {
+        const request = { name: 'checked', tenant: 'fisica', packages: ['python=0.3', ...packages] };
+        await succeed(stack, 'environments', { ...request, replace: true });
+        return (await get('environments/checked')).packages;
+      };
+      expect(await built(`pip::candidate==2rc1 ${candidate}`)).toContain('candidate=2rc1=pypi_0');
+      expect(await built('pip::--pre', 'pip::candidate')).toContain('candidate=2rc1=pypi_0');
+      await drvs('environment delete checked --yes');
     });
 
     labTest('serves a job and its steps through a drain of the primary', async () => {
@@ -342,7 +422,10 @@ urllib.request.urlopen('http://${host}/')`;
       await stack.rest('PUT', 'settings/environments.sourceHosts', { value: [host] });
       await channel.publish({ name: 'extra', version: '3' });
       const listed = `[tool=1, python=0.3, aligner, hdf=*=mpi_openmpi_*, {pip: [coursetools==1.2, ${origin}/extra-3.tar.gz]}]`;
-      writeFileSync(file, `channels: [other, lab]\ndependencies: ${listed}\n`);
+      writeFileSync(
+        file,
+        `channels: [bioconda, lab]\ndependencies: ${listed}\nvariables:\n  TOOL_MODE: own\n`,
+      );
       const { packages } = await drvs(`environment build stats --replace --tenant fisica --file ${file}`);
       expect(packages).toEqual(
         expect.arrayContaining(['lab::aligner=1=0', 'hdf=1=mpi_openmpi_0', 'helper=1=pypi_0']),
@@ -361,7 +444,7 @@ urllib.request.urlopen('http://${host}/')`;
       await stack.drvs(...words('drvm start again'));
       const script =
         'tool; cat .bashrc; aligner; python -c "import coursetools, extra, helper; print(helper.version)"';
-      expect(await printedBy(script, 'again')).toBe('tool 1 mode1\nGREETING=hello\naligned\n1\n');
+      expect(await printedBy(script, 'again')).toBe('tool 1 own\nGREETING=hello\naligned\n1\n');
       expect((await get('environments/stats')).packages).toEqual(packages);
     });
   });

@@ -75,7 +75,7 @@ export async function startCondaChannel(packages) {
     /** For the process that runs micromamba. */
     variables: { MAMBA_CHANNEL_ALIAS: `http://127.0.0.1:${server.address().port}` },
     pipIndex: `http://127.0.0.1:${server.address().port}/simple`,
-    /** Adds a source release, whose module has its `version`. Its build runs `code`. */
+    /** Adds a source release, whose module has its `version`. Its build runs `code`. @returns the option of pip with its hash */
     async publish(release) {
       const stem = `${release.name}-${release.version}`;
       const files = {
@@ -86,7 +86,11 @@ export async function startCondaChannel(packages) {
       };
       archives.set(`/${stem}.tar.gz`, gzipSync(await tarOf(files)));
       pipFiles.push(`${stem}.tar.gz`);
+      return `--hash=sha256:${hash('sha256', archives.get(`/${stem}.tar.gz`))}`;
     },
+    /** The line of `conda list --explicit --md5` for a file of conda-forge. */
+    explicit: (file: string): string =>
+      `${channel.variables.MAMBA_CHANNEL_ALIAS}/conda-forge/noarch/${file}#${records['conda-forge'][file].md5}`,
     /** `work`, `fail` or `hang`. The index is always served. */
     downloads: 'work',
     /** How many downloads got no response. */

@@ -20,14 +20,15 @@ export const DEFAULT_CHANNEL = 'conda-forge';
 
 const CHANNEL = /[a-z0-9][\w.-]*(\/label\/[\w.-]+)?/.source;
 const CONDA_SPEC = `(${CHANNEL}::)?${/[a-z0-9_][a-z0-9_.+-]*([=<>!~][\w.*+,|=<>!~]+)?/.source}`;
-const PIP_SPEC = /[a-z0-9][\w.-]*(\[[\w.,-]+\])?([=<>!~][\w.*+,=<>!~-]+)?(; [\w .'"()=<>!~,*-]+)?/.source;
+const PIP_PROJECT = /[a-z0-9][\w.-]*(\[[\w.,-]+\])?/.source;
+const PIP_MARKER = /(; [\w .'"()=<>!~,*-]+)?/.source;
 /** Of an archive or a git repository, without credentials. */
 const SOURCE_URL = /(git\+)?https?:\/\/[a-z0-9.-]+(:\d+)?\/[\w.~%+@#=&/-]*/.source;
 const NAME = /[a-z0-9][\w.-]*/.source;
 const SPECS = [
   `(?!${PIP_PREFIX})${CONDA_SPEC}`,
-  `${PIP_PREFIX}${PIP_SPEC}`,
-  `${PIP_PREFIX}(${NAME}@)?${SOURCE_URL}`,
+  `${PIP_PREFIX}${PIP_PROJECT}${/([=<>!~][\w.*+,=<>!~-]+)?/.source}${PIP_MARKER}`,
+  `${PIP_PREFIX}(${PIP_PROJECT}@)?${SOURCE_URL}${PIP_MARKER}`,
   `${NAME}=[\\w.+!]+=${PIP_BUILD}@${SOURCE_URL}`,
 ];
 
@@ -43,10 +44,29 @@ export const PackageSpec = z
   .max(400)
   .regex(new RegExp(`^(${SPECS.join('|')})$`));
 
+const PIP_OPTIONS = [
+  'pre|upgrade|prefer-binary|require-hashes|no-build-isolation|no-deps|no-index',
+  /(no-binary|only-binary|trusted-host|use-feature)=[\w.:,-]+/.source,
+  `(index-url|extra-index-url|find-links)=${SOURCE_URL}`,
+];
+
+/** An option of `pip install` that a file may set. It cannot name a local file. */
+export const PipOption = z
+  .string()
+  .max(400)
+  .regex(new RegExp(`^--(${PIP_OPTIONS.join('|')})$`));
+
+/** Of a package's file. */
+export const PackageHash = z.string().regex(/^(md5|sha256|sha384|sha512):[0-9a-f]{1,128}$/);
+
 export const channelOf = (spec: string): string | undefined => /^([^:]+)::/.exec(spec)?.[1];
 export const packageName = (spec: string): string => spec.replace(/^[^:]+::/, '').split(/[=<>!~[;@]/, 1)[0]!;
 export const isOfPip = (spec: string): boolean =>
   spec.startsWith(PIP_PREFIX) || spec.split('@', 1)[0]!.endsWith(`=${PIP_BUILD}`);
+
+/** What a package's hashes are listed under. It is the same for a requested package and for its installed release. */
+export const hashKeyOf = (spec: string): string =>
+  /(git\+)?https?:\/\/[^#;]*/.exec(spec)?.[0] ?? (isOfPip(spec) ? PIP_PREFIX : '') + packageName(spec);
 
 const DottedVersion = z
   .string()
@@ -100,6 +120,9 @@ export const EnvironmentMethods = {
       packages: EnvironmentFacts.shape.packages,
       /** In falling order of priority. */
       channels: z.array(ChannelName).min(1).default([DEFAULT_CHANNEL]),
+      /** By `hashKeyOf`. The file of such a package must have one of its hashes. */
+      hashes: z.record(z.string(), z.array(PackageHash)).default({}),
+      pipOptions: z.array(PipOption).default([]),
       pipIndex: z.url().optional(),
       /** The hosts that packages may reach, besides those of the channels and of pip's index. */
       sourceHosts: z.array(z.string()).default([]),

@@ -43,6 +43,8 @@ export const LinuxSpec = z.object({
   /** The disk limit of each account that has none of its own. */
   personalDiskMiB: DiskLimitMiB.optional(),
   environment: EnvironmentSpec.optional(),
+  /** The department's, for `conda activate` and `module load`. */
+  otherEnvironments: z.array(EnvironmentSpec).optional(),
   /** Absent: all people share one account. */
   accounts: z.enum(['personal', 'site']).optional(),
   heir: Heir.optional(),

@@ -113,7 +113,7 @@ export function registerEnvironment(program: Command, shell: Shell): void {
     .addOption(noWait())
     .action(async (environment: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(
-        `Delete the environment ${environment}? Virtual environments made from it stop working.`,
+        `Delete the environment ${environment}? Jobs that have activated it by name, and virtual environments made from it, stop working.`,
         yes,
       );
       const ended = await shell.ended(
@@ -176,7 +176,7 @@ const render = (view: EnvironmentView): string =>
     ['Tenant', view.tenant],
     ['Course', view.course],
     ['Version', `${view.version}, built ${view.builtAt} by ${view.builtBy}`],
-    ['Requested', view.requested.join(' ')],
+    ['Requested', view.requested.map((text) => text.replace(/ --hash=.*/, ' --hash=…')).join(' ')],
     ['Installed', `${view.packages.length} packages`],
     ['Kernels', view.kernels.join(', ')],
     ['Size', `${formatBytes(view.sizeBytes)} in all versions`],

@@ -7,7 +7,9 @@ export const EnvironmentView = z.object({
   tenant: z.string(),
   course: z.string().nullable().describe('The course whose teachers may change it'),
   version: z.int().describe('The number of the current version, which new tasks get'),
-  requested: z.array(z.string()).describe('The packages that were asked for'),
+  requested: z
+    .array(z.string())
+    .describe('The packages that were asked for, with their hashes, the options of pip and the variables'),
   packages: z
     .array(z.string())
     .describe('All installed packages, as name=version=build. Those of pip have the build pypi_0'),

@@ -4,6 +4,7 @@ import type { ContainerOptions } from '../driver/container.js';
 import { AccountTable } from '../supervisor/people/account-table.js';
 import { decodeLinkFrame, LinkFrame } from '../supervisor/slice/protocol.js';
 import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
+import { writeEnvironmentCommands } from './environment-commands.js';
 import { writeEnvironmentSettings } from './environment-settings.js';
 import { JobTable } from './jobs/job-table.js';
 import { lastUsageAt } from './jobs/usage-meter.js';
@@ -23,7 +24,10 @@ function linuxKind({
   spec,
 }: SupervisorParts<LinuxPrimary>): SupervisorKind<LinuxPrimary> {
   new SliceMigration(peers, slice.agent, slice).serve();
-  slice.onSpec = ({ settingsFolder }) => writeEnvironmentSettings(settingsFolder, spec().linux?.environment);
+  slice.onSpec = ({ settingsFolder }) => {
+    writeEnvironmentSettings(settingsFolder, spec().linux?.environment);
+    writeEnvironmentCommands(settingsFolder, spec().linux);
+  };
   return {
     async preparePrimary(state) {
       const jobs = await JobTable.read(state);

@@ -11,6 +11,7 @@ import {
   PATH_ANCHOR,
   softwareVariables,
 } from '../supervisor/primary/software-environment.js';
+import { quoted } from './environment-commands.js';
 
 const KERNELS: Record<KernelName, { title: string; language: string; command: string }> = {
   python3: { title: 'Python 3', language: 'python', command: 'python" -m ipykernel_launcher -f' },
@@ -19,8 +20,6 @@ const KERNELS: Record<KernelName, { title: string; language: string; command: st
 
 /** With `eval`, the names are split in zsh too, and whatever IFS is. */
 const UNSET_FORMER = `eval "unset DRVS_ENVIRONMENT_VARIABLES \${DRVS_ENVIRONMENT_VARIABLES-}"`;
-
-const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /** For any POSIX shell, also under `set -eu`. It replaces an earlier version, and keeps what precedes that in the PATH. */
 export function activationScript(environment: EnvironmentSpec | undefined): string {

@@ -14,6 +14,7 @@ import {
   valueOr,
 } from '@drvs/contracts';
 import { z } from 'zod';
+import { isRequested } from '../../drvms/environments/requested.js';
 import type { Listing, Restic, ResticSnapshot } from './restic.js';
 import { fromTar, toTar } from './tar.js';
 
@@ -34,7 +35,7 @@ export type StoredImage = z.infer<typeof StoredImage>;
 
 export const StoredEnvironment = z.object({
   name: z.string(),
-  requested: z.array(PackageSpec),
+  requested: z.array(z.string().refine(isRequested)),
   packages: z.array(PackageSpec),
 });
 export type StoredEnvironment = z.infer<typeof StoredEnvironment>;

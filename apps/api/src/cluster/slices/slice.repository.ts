@@ -239,11 +239,6 @@ export const sliceRepository = {
     RETURNING drvm_id AS "drvmId", node_id AS "nodeId"`;
   },
 
-  async renewSpecsOfEnvironment(tx: Writer, tenantId: string, name: string): Promise<void> {
-    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
-    WHERE drvm_id IN (SELECT id FROM drvm WHERE tenant_id = ${tenantId}::uuid AND environment = ${name})`;
-  },
-
   async renewSpecsOfDrvmsOn(tx: Writer, nodeId: string): Promise<void> {
     await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
     WHERE drvm_id IN (SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid)`;

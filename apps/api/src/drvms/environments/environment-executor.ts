@@ -1,6 +1,7 @@
 import {
   DrvsError,
   type EnvironmentFacts,
+  hashKeyOf,
   isOfPip,
   joinMessages,
   type Localizable,
@@ -36,12 +37,14 @@ import {
   environmentSteps,
 } from './environment-steps.js';
 import { kernelsOf, withKernels, withLines } from './package-list.js';
+import { isPackage, mergeVariables, requestedParts, withoutHashes } from './requested.js';
 
 const LogChunk = z.object({ line: z.string() });
 const Unsolved = z.object({
   unsolved: z.array(z.string()),
   areMissing: z.boolean(),
   isOfPip: z.boolean().optional(),
+  hashes: z.enum(['differ', 'lack']).optional(),
 });
 /** How long a node that is away is waited for. */
 const RETRY_MS = 60_000;
@@ -115,6 +118,7 @@ export class EnvironmentExecutor implements StepExecutor {
   ): Promise<StepOutcome> {
     const { version, name, tenant, isRepair, channels, platform } = build;
     const requested = build.requested.map(({ spec }) => spec);
+    const { packages: asked, variables, ...checks } = requestedParts(requested);
     const maxMiB = await this.settings.get('images.maxMiB');
     const roomIn = (tx: Transaction): Promise<Room> => roomFor(tx, tenant.id, maxMiB, 'the environment');
     // A repaired version counts in the quota already.
@@ -135,10 +139,14 @@ export class EnvironmentExecutor implements StepExecutor {
       const agent = await this.links.reach(node.id, node.name);
       if (isRepair && (await agent.call('environment.check', { version }, { signal })).result.isInstalled)
         continue;
-      const packages = facts?.packages ?? build.exact ?? withKernels(requested);
+      const packages = facts?.packages ?? build.exact ?? withKernels(asked);
       const options = { signal, onChunk, timeoutMs: timeoutMs + GRACE_MS };
       const reply = await agent
-        .call('environment.install', { version, packages, platform, ...sources, ...limits }, options)
+        .call(
+          'environment.install',
+          { version, packages, platform, ...checks, ...sources, ...limits },
+          options,
+        )
         .catch((error: unknown) => Promise.reject(explained(error, build, room)));
       facts = reply.result;
     }
@@ -159,7 +167,8 @@ export class EnvironmentExecutor implements StepExecutor {
           ...installed,
           id: version,
           requested,
-          kernels: kernelsOf(requested),
+          variables: mergeVariables([...installed.variables, ...variables]),
+          kernels: kernelsOf(asked),
           createdBy: context.requestedBy,
         },
       );
@@ -169,9 +178,12 @@ export class EnvironmentExecutor implements StepExecutor {
   }
 
   /** A node that is away gets the spec with its next report. */
-  async #announce({ tenant, name }: EnvironmentBuild): Promise<StepOutcome> {
+  async #announce({ tenant, name, courseId }: EnvironmentBuild): Promise<StepOutcome> {
+    const others = courseId === null ? [{ linuxNumber: { not: null }, seat: null }] : [];
     const slices = await this.database.unrestricted.slice.findMany({
-      where: { drvm: { tenantId: tenant.id, environment: name, wantedState: 'running' } },
+      where: {
+        drvm: { tenantId: tenant.id, wantedState: 'running', OR: [{ environment: name }, ...others] },
+      },
       select: { drvmId: true, nodeId: true },
     });
     await forEachConcurrently(PUSHES_AT_ONCE, slices, ({ drvmId, nodeId }) =>
@@ -187,15 +199,22 @@ function explained(error: unknown, build: EnvironmentBuild, room: Room | null): 
   if (room && error.details?.maxBytes === room.bytes) return room.exceeded();
   const found = Unsolved.safeParse(error.details).data;
   if (found === undefined) return error;
-  const { requested, exact, channels, leftOutChannels } = build;
+  const { exact, channels, leftOutChannels } = build;
+  const requested = build.requested.flatMap(({ spec, line }) =>
+    isPackage(spec) ? { spec: withoutHashes(spec), line } : [],
+  );
   const ofPip = found.isOfPip === true;
   const names = found.unsolved.map(
     (name) =>
       (exact ?? requested.map(({ spec }) => spec)).find(
-        (spec) => isOfPip(spec) === ofPip && packageName(spec) === (ofPip ? pipName(name) : name),
+        (spec) =>
+          isOfPip(spec) === ofPip &&
+          (packageName(spec) === (ofPip ? pipName(name) : name) || hashKeyOf(spec) === name),
       ) ?? name,
   );
   const listed = names.join(', ');
+  const entries = requested.filter(({ spec }) => names.includes(spec));
+  if (found.hashes) return unverified(listed, entries, found);
   const [cause, remedy]: [Localizable, Localizable] = !found.areMissing
     ? [
         msg`these packages conflict: ${listed}`,
@@ -217,9 +236,26 @@ function explained(error: unknown, build: EnvironmentBuild, room: Room | null): 
           msg`These channels were left out: ${leftOutChannels.join(', ')}.`,
           msg`A supra-administrator allows channels in the setting environments.channels.`,
         ];
-  const entries = requested.filter(({ spec }) => names.includes(spec));
   return new DrvsError('InvalidInput', withLines(cause, entries), {
     hint: joinMessages([remedy, ...aboutChannels], ' '),
     details: found,
   });
+}
+
+function unverified(
+  listed: string,
+  entries: EnvironmentBuild['requested'],
+  details: z.infer<typeof Unsolved>,
+): DrvsError {
+  const [cause, hint] =
+    details.hashes === 'differ'
+      ? [
+          msg`the files of these packages do not match their hashes: ${listed}`,
+          msg`Nothing was changed. Find out why they differ, since somebody may have replaced the files. The build's log has the details.`,
+        ]
+      : [
+          msg`these packages lack an exact version or a hash, which other packages have: ${listed}`,
+          msg`Nothing was changed. List every package of pip and its dependencies with == and --hash, as \`pip-compile --generate-hashes\` does.`,
+        ];
+  return new DrvsError('InvalidInput', withLines(cause, entries), { hint, details });
 }

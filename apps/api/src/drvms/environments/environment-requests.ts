@@ -6,6 +6,7 @@ import { PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { readEnvironmentFile } from './environment-file.js';
 import { type PackageList, readPackages, type Sources } from './package-list.js';
+import { MAX_REQUESTED_LENGTH } from './requested.js';
 
 const MAX_FILE_KIB = 128;
 
@@ -14,10 +15,10 @@ const tenant = z.string().max(100).optional().describe("By name or id; by defaul
 export const EnvironmentQuery = PageQuery.extend({ tenant });
 export type EnvironmentQuery = z.infer<typeof EnvironmentQuery>;
 
-const Packages = z.array(z.string().max(1_000)).max(MAX_ENVIRONMENT_PACKAGES).optional();
+const Packages = z.array(z.string().max(MAX_REQUESTED_LENGTH)).max(MAX_ENVIRONMENT_PACKAGES).optional();
 const SOFTWARE = {
   packages: Packages.describe(
-    'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, and pip::NAME is a package of pip',
+    'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, pip::NAME is a package of pip, and variable::NAME=value sets a variable',
   ),
   base: Packages.describe(
     'The requested packages that `packages` is an edit of. Later changes by others then stay',

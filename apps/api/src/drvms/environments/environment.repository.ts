@@ -26,7 +26,7 @@ export const environmentRepository = {
     });
     const number = (await tx.environmentVersion.count({ where: { environmentId } })) + 1;
     await tx.environmentVersion.create({ data: { ...version, environmentId, number } });
-    await sliceRepository.renewSpecsOfEnvironment(tx, tenantId, name);
+    await sliceRepository.renewSpecsOfLinuxDrvms(tx, tenantId);
   },
 
   /** Their running and suspended tasks keep the former environment, so that is noted. */
@@ -40,7 +40,10 @@ export const environmentRepository = {
     for (const id of drvmIds) await sliceRepository.renewSpecsOfDrvm(tx, id);
   },
 
-  remove: (tx: Transaction, id: string): Promise<unknown> => tx.environment.delete({ where: { id } }),
+  async remove(tx: Transaction, id: string): Promise<void> {
+    const { tenantId } = await tx.environment.delete({ where: { id } });
+    await sliceRepository.renewSpecsOfLinuxDrvms(tx, tenantId);
+  },
 };
 
 /** By id, name or `tenant~name`. @throws DrvsError NotFound, also for what the actor may not see */

@@ -54,6 +54,7 @@ import {
 } from './environment-requests.js';
 import type { EnvironmentBuild } from './environment-steps.js';
 import type { PackageList } from './package-list.js';
+import { requestedParts } from './requested.js';
 
 /** Per department. Builds use a node's CPU and disk beside what the ledger allocates. */
 const MAX_IN_PROGRESS = 4;
@@ -62,6 +63,7 @@ const MAX_VERSIONS = 100;
 const MAX_NAMED = 10;
 const SINCE_RELEASE = '0.4.0';
 const PIP_SINCE_RELEASE = '0.5.0';
+const HASHES_SINCE_RELEASE = '0.6.0';
 
 type NewBuild = Pick<EnvironmentBuild, 'name' | 'tenant' | 'courseId' | 'exact'> & {
   list: PackageList;
@@ -83,6 +85,7 @@ export class EnvironmentsService {
     return readSoftware(software, {
       channels: await this.settings.get('environments.channels'),
       hosts: await this.settings.get('environments.sourceHosts'),
+      pipIndex: await this.settings.get('environments.pipIndex'),
     });
   }
 
@@ -157,7 +160,7 @@ export class EnvironmentsService {
       orderBy: { number: 'desc' },
     });
     const tenant = await readTenant(this.database, actor, tenantId);
-    return this.rebuild(actor, tenant, { name, requested: [], packages: current.packages }, current.id);
+    return this.rebuild(actor, tenant, { ...current, name }, current.id);
   }
 
   /** Installs exactly the packages of an earlier installation. The caller has checked the actor's rights. */
@@ -194,7 +197,7 @@ export class EnvironmentsService {
     repaired?: string,
   ): Promise<OperationView> {
     const { name, tenant } = build;
-    const packages = list.packages.map(({ spec }) => spec);
+    const { packages, hashes, pipOptions } = requestedParts(list.packages.map(({ spec }) => spec));
     const [kind, subject, tenantId] = ['environment.build', `environment/${name}`, tenant.id] as const;
     // An earlier release would start tasks without the environment.
     await requireLinuxRelease(
@@ -207,6 +210,12 @@ export class EnvironmentsService {
         this.database.unrestricted,
         PIP_SINCE_RELEASE,
         (old) => msg`${old} runs a release that installs only packages of conda-forge`,
+      );
+    if (Object.keys(hashes).length + pipOptions.length > 0)
+      await requireLinuxRelease(
+        this.database.unrestricted,
+        HASHES_SINCE_RELEASE,
+        (old) => msg`${old} runs a release that ignores hashes and the options of pip`,
       );
     const ofSite = { tenantId, environment: name, request: { path: ['accounts'], equals: 'site' } };
     if (!repaired && (await this.database.unrestricted.drvm.count({ where: ofSite })) > 0)

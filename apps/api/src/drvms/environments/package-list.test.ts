@@ -1,10 +1,11 @@
-import { DrvsError, localize, PackageSpec } from '@drvs/contracts';
+import { DrvsError, localize } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { readEnvironmentFile } from './environment-file.js';
 import { commonPlatform, ofMainArchitecture } from './environment-platform.js';
 import { readSoftware } from './environment-requests.js';
 import { readPackages, withKernels } from './package-list.js';
+import { isRequested, requestedParts } from './requested.js';
 
 const specsOf = ({ packages }) => packages.map(({ spec }) => spec);
 const noticesOf = ({ notices }) => notices.map((notice) => localize(notice));
@@ -14,19 +15,21 @@ describe('a list of packages', () => {
     ['pandas, matplotlib', ['pandas', 'matplotlib']],
     ['R\r\nr-ggplot2 # plots', ['r-base', 'r-ggplot2']],
     ['numpy >= 2, <3; Pandas==2.2', ['numpy>=2,<3', 'pandas==2.2']],
-    ['- conda-forge::scipy=1.13=py312_0\n- scipy=1.13', ['scipy=1.13']],
-    ['lab::samtools other::bwa', ['lab::samtools', 'bwa']],
+    ['- conda-forge::scipy=1.13=py312_0\n- scipy=1.13', ['scipy=1.13=py312_0', 'scipy=1.13']],
+    ['lab::samtools bwa', ['lab::samtools', 'bwa']],
     ['numpy pip::Course_Tools[a,b]>=1,<2', ['numpy', 'pip::course-tools[a,b]>=1,<2']],
     ['hdf5=*=mpi_openmpi_* pytorch[build=cuda*]', ['hdf5=*=mpi_openmpi_*', 'pytorch=*=cuda*']],
-    ['hdf5=1.14.3=mpi_mpich_h0f54ddc_5', ['hdf5=1.14.3=*mpi_mpich*']],
-    ['libblas=3.9.0=25_win64_mkl mkl_fft=1.3=py_mkl_0', ['libblas=3.9.0=*mkl*', 'mkl_fft=1.3']],
+    ['numpy\nvariable::A=b, c # d', ['numpy', 'variable::A=b, c # d']],
   ])('is read from %j', (text, specs) => {
     expect(specsOf(readPackages([text], { channels: ['lab'] }))).toEqual(specs);
   });
 
   it.each([
     ['--channel=other', 'is not a package'],
-    ['pip::--index-url=x', 'names another index'],
+    ['pip::--index-url=x', 'names a local path'],
+    ['pip::--target=/x', 'has an option of pip that cannot be used'],
+    ['other::bwa', 'names a channel that the site does not allow'],
+    ['variable::A=b', 'no package is named'],
     ['./local.conda', 'names a local path'],
     [' ', 'no package is named'],
   ])('refuses %j', (text, message) => {
@@ -44,7 +47,7 @@ const FROM_WINDOWS = [
   'channels:',
   '  - defaults',
   '  - https://mirror.example/lab',
-  '  - other',
+  '  - bioconda',
   'dependencies:',
   '  - numpy=2.1.3=py312h49bc9c5_0',
   '  - pywin32=307=py312h275cf98_3',
@@ -68,7 +71,7 @@ describe('an environment.yml', () => {
     expect(list.channels).toEqual(['conda-forge', 'lab', 'more']);
     expect(noticesOf(list)).toEqual([
       'conda-forge replaces the channel defaults (lines: 3)',
-      'channels that the site does not allow are left out: other (lines: 5)',
+      'channels that the site does not allow are left out: bioconda (lines: 5)',
       'packages for Windows or macOS are left out (lines: 8, 11)',
       expect.stringMatching(/^exact build strings are dropped.*\(lines: 7\)$/),
     ]);
@@ -76,9 +79,47 @@ describe('an environment.yml', () => {
 
   it("keeps the versions of Python's own libraries only if it was made with conda-forge", () => {
     const withChannel = (name) =>
-      specsOf(readEnvironmentFile(`channels: [${name}]\ndependencies: [libuuid=1.41.5=h5_0, six=1]`));
+      specsOf(readEnvironmentFile(`channels: [${name}]\ndependencies: [libuuid=1.41.5=h5_0, six=1=py_0]`));
     expect(withChannel('defaults')).toEqual(['libuuid', 'six=1']);
     expect(withChannel('conda-forge')).toEqual(['libuuid=1.41.5', 'six=1']);
+  });
+
+  it.each([
+    [
+      '[conda-forge]',
+      'ld_impl_linux-64=2=h1_0, libcxx=19=h2_0',
+      ['ld_impl_linux-64=2=h1_0', 'libcxx=19=h2_0'],
+    ],
+    [
+      '[conda-forge, defaults]',
+      'ld_impl_linux-64=2=h1_0, libcxx=19=h2_0',
+      ['ld_impl_linux-64=2', 'libcxx=19'],
+    ],
+    ['[conda-forge]', 'libcxx=19=h2_0, hdf5=1.14=mpi_mpich_h0_5', ['hdf5=1.14=*mpi_mpich*']],
+    ['[]', 'libblas=3.9=25_win64_mkl, mkl_fft=1.3=py_mkl_0', ['libblas=3.9=*mkl*', 'mkl_fft=1.3']],
+    ['[]', 'openssl=1.1.1, libgfortran=3, fftw=3=h1_0', ['openssl=1.1.1', 'libgfortran=3', 'fftw=3=h1_0']],
+  ])('is adapted only if it is an export of another system or channel: %s %s', (channels, listed, specs) => {
+    expect(specsOf(readEnvironmentFile(`channels: ${channels}\ndependencies: [${listed}]`))).toEqual(specs);
+  });
+
+  it('keeps its variables, also in the form for a change', () => {
+    const list = readEnvironmentFile(
+      'dependencies: [six]\nvariables:\n  A: 010\n  B: "x, $y # z"\n  C:\nvariable: {}',
+    );
+    expect(requestedParts(specsOf(list)).variables).toEqual(['A=010', 'B=x, $y # z', 'C=']);
+    expect(specsOf(readPackages(specsOf(list)))).toEqual(specsOf(list));
+    expect(noticesOf(list)).toEqual(['sections that conda does not know are ignored (lines: 6)']);
+  });
+
+  it('leaves out a channel only if that cannot change a package', () => {
+    const withChannels = (names) => readEnvironmentFile(`dependencies: [six]\nchannels: [${names}]`);
+    expect(withChannels('pytorch, anaconda, r, conda-forge, own').leftOutChannels).toHaveLength(4);
+    expect(() => withChannels('own, conda-forge')).toThrow(
+      expect.objectContaining({
+        message: '"own" names a channel that the site does not allow (lines: 2)',
+        hint: expect.stringContaining('environments.channels'),
+      }),
+    );
   });
 
   it('is refused by one message with every line that must change, and without a password', () => {
@@ -96,8 +137,7 @@ describe('an environment.yml', () => {
     ).toThrow(
       [
         '"-e .", "a @ file:///b" names a local path (lines: 3, 7)',
-        '"-i https://example.org" names another index (lines: 5)',
-        '"git+ssh://example.org/x" names a URL that cannot be used (lines: 6)',
+        '"-i https://example.org", "git+ssh://example.org/x" names a URL that cannot be used (lines: 5, 6)',
         '"-r more.txt" names another file (lines: 8)',
         '"c=1" is not a package (lines: 9)',
       ].join('; '),
@@ -107,6 +147,11 @@ describe('an environment.yml', () => {
   it.each([
     ['dependencies:\n\t- numpy', 'line 2 is not valid YAML'],
     ['a: &a [x]\ndependencies:\n- *a', '"*a" is not a package (lines: 3)'],
+    [
+      'dependencies: [a]\nvariables:\n  PATH: /x\n  A B: c\n  D: "e\\nf"\n  G: [h]',
+      'can set (lines: 3, 4, 5, 6)',
+    ],
+    ['dependencies: [a]\nvariables:\n- A=b', 'can set (lines: 3)'],
     ['name: a\n', 'has no list `dependencies`'],
   ])('is refused with its lines: %j', (text, message) => {
     expect(() => readEnvironmentFile(text)).toThrow(message);
@@ -120,22 +165,43 @@ describe('a requirements.txt', () => {
     ['UTF-16', Buffer.from(`\ufeff${REQUIREMENTS}`, 'utf16le')],
   ])('is read in %s', (_, bytes) => {
     const list = readSoftware({ file: bytes.toString('base64') }, {});
-    expect(specsOf(list)).toEqual(['python=3.11', 'pip::flask>=3', 'pip::six==1.16']);
-    expect(noticesOf(list)).toEqual([
-      'options of pip are not used (lines: 3)',
-      'hashes are not checked (lines: 5)',
-    ]);
+    expect(requestedParts(specsOf(list))).toEqual({
+      packages: ['python=3.11', 'pip::flask>=3', 'pip::six==1.16'],
+      hashes: { 'pip::six': ['sha256:ab'] },
+      pipOptions: ['--prefer-binary'],
+      variables: [],
+    });
+    expect(noticesOf(list)).toEqual([]);
   });
 
-  it('keeps the URLs of allowed hosts, and names the others', () => {
-    const file = '-e git+git://a.example/x@v1#egg=x\nY @ https://a.example/y.zip\nhttps://b.example/z.zip';
-    const list = readEnvironmentFile(file, { hosts: ['a.example'] });
-    expect(specsOf(list)).toEqual([
-      'pip::git+https://a.example/x@v1#egg=x',
-      'pip::y@https://a.example/y.zip',
-    ]);
-    expect(specsOf(readPackages(specsOf(list), { hosts: ['a.example'] }))).toEqual(specsOf(list));
-    expect(noticesOf(list)).toEqual([expect.stringContaining('"https://b.example/z.zip" (lines: 3)')]);
+  it.each([
+    ['-e git+git://a.example/x@v1#egg=x', ['git+https://a.example/x@v1#egg=x']],
+    [
+      'Y[b, c] @ https://a.example/y.zip#md5=ab ; os_name == "posix"',
+      ['y[b,c]@https://a.example/y.zip#md5=ab; os_name == "posix"'],
+    ],
+    ['https://a.example/y.zip --hash sha256:AB', ['https://a.example/y.zip --hash=sha256:ab']],
+    ['--no-binary a,b\n-f https://a.example\nx', ['--no-binary=a,b', '--find-links=https://a.example/', 'x']],
+    ['-i https://pypi.org/simple/\n--extra-index-url https://site.example/simple\nx', ['x']],
+  ])('keeps %j, also in the form for a change', (file, specs) => {
+    const sources = { hosts: ['a.example'], pipIndex: 'https://site.example/simple/' };
+    const read = specsOf(readEnvironmentFile(file, sources));
+    expect(read).toEqual(specs.map((spec) => `pip::${spec}`));
+    expect(specsOf(readPackages(read, sources))).toEqual(read);
+  });
+
+  it.each([
+    ['git+https://b.example/z', 'environments.sourceHosts'],
+    ['--extra-index-url https://b.example/simple', 'environments.sourceHosts'],
+    ['y --hash=crc:ab', '--hash=sha256:'],
+    ['y --no-binary y', 'a line of its own'],
+  ])('is refused for %j', (line, remedy) => {
+    expect(() => readEnvironmentFile(`x\n${line}`, { hosts: ['a.example'] })).toThrow(
+      expect.objectContaining({
+        message: expect.stringContaining('(lines: 2)'),
+        hint: expect.stringContaining(remedy),
+      }),
+    );
   });
 
   it('that conda has exported names packages of conda', () => {
@@ -143,6 +209,34 @@ describe('a requirements.txt', () => {
       'numpy=2.1',
       'pip::six==1.16',
     ]);
+  });
+});
+
+describe('an explicit list', () => {
+  const md5 = 'a'.repeat(32);
+
+  it('keeps its builds, channels and hashes, and the packages of pip that conda-lock lists', () => {
+    const file = `# platform: linux-64
+@EXPLICIT
+https://conda.example/conda-forge/linux-64/r-base-1%214.4-h1_0.conda#${md5}
+https://conda.example/lab/noarch/bwa-1-0.tar.bz2
+# pip six @ https://a.example/six.whl#sha256=ab`;
+    const sources = { channels: ['lab'], hosts: ['a.example'] };
+    const specs = specsOf(readEnvironmentFile(file, sources));
+    expect(specs).toEqual([
+      `r-base=1!4.4=h1_0 --hash=md5:${md5}`,
+      'lab::bwa=1=0',
+      'pip::six@https://a.example/six.whl#sha256=ab',
+    ]);
+    expect(specsOf(readPackages(specs, sources))).toEqual(specs);
+  });
+
+  it.each([
+    ['conda-forge/win-64', 'another system'],
+    ['pkgs/main/linux-64', 'the channel defaults'],
+    ['bioconda/noarch', 'a channel that the site does not allow'],
+  ])('is refused for a file of %s', (path, cause) => {
+    expect(() => readEnvironmentFile(`@EXPLICIT\nhttps://conda.example/${path}/a-1-0.conda`)).toThrow(cause);
   });
 });
 
@@ -157,7 +251,7 @@ it('a file with any insertion yields a clear error, or packages that the form fo
       } catch (error) {
         return expect(error).toBeInstanceOf(DrvsError);
       }
-      expect(specs.filter((spec) => !PackageSpec.safeParse(spec).success)).toEqual([]);
+      expect(specs.filter((spec) => !isRequested(spec))).toEqual([]);
       expect(specsOf(readPackages(specs))).toEqual(specs);
     }),
     { seed: 43, numRuns: 2_000 },

@@ -11,9 +11,12 @@ import {
   PIP_PREFIX,
   packageName,
 } from '@drvs/contracts';
+import { isDefaults } from './exported-entries.js';
 import { condaEntry, type Entry, type Omission, type Problem } from './package-entry.js';
+import { isPackage, VARIABLE_PREFIX } from './requested.js';
 
 export interface RequestedPackage {
+  /** As in requested.ts. */
   spec: string;
   /** Of the file; null in a list. */
   line: number | null;
@@ -32,6 +35,7 @@ export interface PackageList {
 export interface Sources {
   channels?: readonly string[];
   hosts?: readonly string[];
+  pipIndex?: string | null;
 }
 
 export interface ReadEntry extends Entry {
@@ -42,6 +46,9 @@ export interface ReadEntry extends Entry {
 const MAX_LINES_IN_NOTICE = 12;
 const MAX_TEXTS_NAMED = 5;
 const MAX_QUOTED_LENGTH = 80;
+const PYPI = /^https?:\/\/pypi\.(python\.)?org\/simple$/;
+/** Their packages are the same software as conda-forge's of the same names. Another channel may hold changed ones. */
+const PUBLIC_CHANNEL = /(^|\/)(anaconda|main|free|r|msys2|bioconda|pytorch|nvidia)\/?$/;
 /** Kernels come with their language. */
 const KERNEL_PACKAGES: Record<KernelName, readonly string[]> = {
   python3: ['python', 'pip', 'ipykernel'],
@@ -52,8 +59,7 @@ const OMISSIONS: Record<Omission, Localizable> = {
   system: msg`packages for Windows or macOS are left out`,
   build: msg`exact build strings are dropped, since each belongs to one system; versions, and variants such as MPI or CUDA, are kept`,
   version: msg`the versions of Python's own libraries are dropped, since they are not those of conda-forge`,
-  option: msg`options of pip are not used`,
-  hash: msg`hashes are not checked`,
+  section: msg`sections that conda does not know are ignored`,
 };
 
 const PROBLEMS: Record<Problem, { cause(texts: string): Localizable; remedy: Localizable }> = {
@@ -69,9 +75,29 @@ const PROBLEMS: Record<Problem, { cause(texts: string): Localizable; remedy: Loc
     cause: (texts) => msg`${texts} names a URL that cannot be used`,
     remedy: msg`Only pip takes URLs, which begin with https or git+https, and have no password.`,
   },
-  index: {
-    cause: (texts) => msg`${texts} names another index`,
-    remedy: msg`Remove the index: packages of pip come from the site's.`,
+  option: {
+    cause: (texts) => msg`${texts} has an option of pip that cannot be used there`,
+    remedy: msg`Put each option on a line of its own, or remove it.`,
+  },
+  hash: {
+    cause: (texts) => msg`${texts} has an invalid hash`,
+    remedy: msg`Write --hash=sha256: and the hexadecimal digits after the package.`,
+  },
+  variable: {
+    cause: (texts) => msg`${texts} is not a variable that an environment can set`,
+    remedy: msg`Write NAME: value on one line. PATH, HOME, CONDA_PREFIX and the variables of DRVS and of bash cannot be set.`,
+  },
+  foreignFile: {
+    cause: (texts) => msg`${texts} is a file for another system, or of the channel defaults`,
+    remedy: msg`Use the output of \`conda env export --from-history\`, or a list that was made on Linux with conda-forge.`,
+  },
+  host: {
+    cause: (texts) => msg`${texts} names a host that the site does not allow`,
+    remedy: msg`Remove it, or ask a supra-administrator to add the host to the setting environments.sourceHosts.`,
+  },
+  channel: {
+    cause: (texts) => msg`${texts} names a channel that the site does not allow`,
+    remedy: msg`Remove the channel, or ask a supra-administrator to add it to the setting environments.channels.`,
   },
   file: {
     cause: (texts) => msg`${texts} names another file`,
@@ -105,31 +131,26 @@ export function withKernels(specs: readonly string[]): string[] {
 
 /** Each text may hold several packages, separated by spaces, commas or lines. */
 export function readPackages(texts: readonly string[], sources: Sources = {}): PackageList {
-  const words = texts
-    .flatMap((text) => text.split(/[\r\n]+/))
-    .map((line) =>
-      line
-        .replace(/(^|\s)#.*/, '')
-        .replace(/\s+/g, ' ')
-        .replace(/^ ?(- )?/, ''),
-    )
-    .flatMap(wordsOf);
-  const entries = words.map((text) => ({ text, line: null, ...condaEntry(text, false) }));
+  const words = texts.flatMap((text) => text.split(/[\r\n]+/)).flatMap(wordsOf);
+  const entries = words.map((text) => ({ text, line: null, ...condaEntry(text) }));
   return listOf(entries, sources, 'packages');
 }
 
-function wordsOf(line: string): string[] {
-  // A marker of pip, such as `; python_version < "3.12"`, has spaces.
-  if (line.startsWith(PIP_PREFIX) && /;.*["']/.test(line)) return [line];
+function wordsOf(written: string): string[] {
+  if (written.trimStart().startsWith(VARIABLE_PREFIX)) return [written.trimStart()];
+  const line = written
+    .replace(/(^|\s)#.*/, '')
+    .replace(/\s+/g, ' ')
+    .replace(/^ ?(- )?/, '');
+  // Hashes, options and markers of pip, such as `; python_version < "3.12"`, have spaces or commas.
+  if (line.includes(' --hash') || (line.startsWith(PIP_PREFIX) && /^pip::-|;[^;]*["']/.test(line)))
+    return [line];
   // A space or a comma beside an operator belongs to the version: `numpy >= 2, <3`.
   return line.replace(/ ?([=<>!~|]+) ?/g, '$1').match(/(?:\[[^[\]]*\]|,(?=[=<>!~])|[^ ;,])+/g) ?? [];
 }
 
 export const invalid = (message: Localizable, field: string, hint: Localizable): DrvsError =>
   new DrvsError('InvalidInput', message, { field, hint });
-
-/** Conda's own default, which most exports name without anybody having chosen it. */
-const isDefaults = (channel: string): boolean => /^defaults$|\/pkgs\/(main|r|msys2)\/?$/.test(channel);
 
 /** A URL stands for the channel that its path ends in. */
 function usedChannel(written: string, allowed: readonly string[]): string | undefined {
@@ -138,11 +159,12 @@ function usedChannel(written: string, allowed: readonly string[]): string | unde
   return [DEFAULT_CHANNEL, ...allowed].find((name) => path.endsWith(`/${name}`));
 }
 
-/** Without the password that a URL may have. */
+/** Without the password or conda's token that a URL may have. */
 const shortened = (text: string): string =>
   text
     .slice(0, 1_000)
     .replace(/\/\/[^/\s]*@/, '//')
+    .replace(/\/t\/[^/\s]+/, '')
     .slice(0, MAX_QUOTED_LENGTH)
     .toWellFormed();
 
@@ -152,12 +174,36 @@ const textsOf = (entries: readonly ReadEntry[]): string =>
     .map(({ text }) => `"${shortened(text.trim())}"`)
     .join(', ') + (entries.length > MAX_TEXTS_NAMED ? ', …' : '');
 
-/** @throws DrvsError InvalidInput that names every entry which must change */
-export function listOf(
+/** The site's index stands for PyPI. An option that names only that index changes nothing. */
+function withoutSiteIndex(entries: readonly ReadEntry[], { pipIndex }: Sources): ReadEntry[] {
+  const urlOf = (option: string, { spec }: Entry): string | undefined =>
+    spec?.split(`${PIP_PREFIX}--${option}=`)[1]?.replace(/\/$/, '');
+  const isOfSite = (url?: string): boolean =>
+    !!url && (PYPI.test(url) || url === pipIndex?.replace(/\/$/, ''));
+  const others = entries.filter((entry) => !isOfSite(urlOf('index-url', entry)));
+  if (others.some((entry) => urlOf('index-url', entry))) return others;
+  return others.filter((entry) => !isOfSite(urlOf('extra-index-url', entry)));
+}
+
+/** A channel may be left out only if conda-forge then supplies the same software, or none. */
+function withRefusedSources(
   entries: readonly ReadEntry[],
-  { channels: allowed = [], hosts = [] }: Sources,
-  field: string,
-): PackageList {
+  { channels = [], hosts = [] }: Sources,
+): ReadEntry[] {
+  const forge = entries.findIndex(({ spec, channel }) => !spec && channel?.includes(DEFAULT_CHANNEL));
+  return entries.map((entry, position): ReadEntry => {
+    const { spec, channel, host, problem } = entry;
+    if (host !== undefined && !hosts.includes(host)) return { ...entry, problem: 'host' };
+    if (problem || !channel || usedChannel(channel, channels)) return entry;
+    const isDispensable = !spec && (PUBLIC_CHANNEL.test(channel) || (forge >= 0 && forge < position));
+    return isDispensable ? entry : { ...entry, problem: 'channel' };
+  });
+}
+
+/** @throws DrvsError InvalidInput that names every entry which must change */
+export function listOf(written: readonly ReadEntry[], sources: Sources, field: string): PackageList {
+  const { channels: allowed = [] } = sources;
+  const entries = withRefusedSources(withoutSiteIndex(written, sources), sources);
   if (entries.filter(({ spec, problem }) => spec ?? problem).length > MAX_ENVIRONMENT_PACKAGES)
     throw invalid(
       msg`an environment has at most ${MAX_ENVIRONMENT_PACKAGES} packages`,
@@ -171,19 +217,14 @@ export function listOf(
   // The channel of one package gets no priority for the others.
   const ranked = named.filter(({ spec }) => spec === undefined);
   const bySpec = new Map<string, RequestedPackage>();
-  const isForeign = ({ host }: Entry): boolean => host !== undefined && !hosts.includes(host);
-  const foreign = entries.filter(isForeign);
-  const leftOutUrls = msg`packages at URLs are left out, since the setting environments.sourceHosts lacks their hosts: ${textsOf(foreign)}`;
-  for (const entry of entries) {
-    const { spec: plain, channel, line } = entry;
-    if (plain === undefined || isForeign(entry)) continue;
+  for (const { spec: plain, channel, line } of entries) {
+    if (plain === undefined) continue;
     const used = channel && usedChannel(channel, allowed);
     const spec = used && used !== DEFAULT_CHANNEL ? `${used}::${plain}` : plain;
     bySpec.set(spec, { spec, line });
   }
-  if (bySpec.size === 0 && foreign.length > 0)
-    throw invalid(withLines(leftOutUrls, foreign), field, 'For instance: pandas matplotlib R');
-  if (bySpec.size === 0) throw invalid('no package is named', field, 'For instance: pandas matplotlib R');
+  if (![...bySpec.keys()].some(isPackage))
+    throw invalid('no package is named', field, 'For instance: pandas matplotlib R');
 
   const leftOut = named.filter(({ used }) => used === undefined);
   const leftOutChannels = [...new Set(leftOut.map(({ channel }) => shortened(channel)))].slice(
@@ -193,7 +234,6 @@ export function listOf(
   const notices: (readonly [Localizable, readonly { line: number | null }[]])[] = [
     [msg`conda-forge replaces the channel defaults`, named.filter(({ channel }) => isDefaults(channel))],
     [msg`channels that the site does not allow are left out: ${leftOutChannels.join(', ')}`, leftOut],
-    [leftOutUrls, foreign],
     ...Object.entries(OMISSIONS).map(
       ([kind, text]) => [text, entries.filter(({ omitted }) => omitted === kind)] as const,
     ),

@@ -50,6 +50,11 @@ export const WITH_SPEC = {
         orderBy: { name: 'asc' },
       },
       images: { select: { name: true, digest: true, files: true }, orderBy: { name: 'asc' } },
+      environments: {
+        where: { courseId: null },
+        select: { name: true, ...WITH_CURRENT_VERSION.select },
+        orderBy: { name: 'asc' },
+      },
     },
   },
   slices: {
@@ -140,6 +145,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         ...peopleSettingsOf(drvm.request),
         ...(loans && { loans }),
         ...grantsOf(drvm),
+        ...otherEnvironmentsOf(drvm),
         ...formerUsersOf(drvm),
         ...drainedSlicesOf(drvm),
         ...(drvm.environment !== null && {
@@ -253,10 +259,24 @@ function formerUsersOf({
   };
 }
 
+const isRestricted = ({ owner, seat }: SpecifiedDrvm): boolean =>
+  owner ? owner.role === 'member' && owner.restricted : seat !== null;
+
+/** Restricted members see only their own environment, and only a supra-administrator chooses the software of site accounts. */
+function otherEnvironmentsOf(drvm: SpecifiedDrvm): Pick<LinuxSpec, 'otherEnvironments'> {
+  const others = drvm.tenant.environments.filter(({ name }) => name !== drvm.environment);
+  const isOffered =
+    capabilitiesOf(drvm.dvos).slurmJobs &&
+    !isRestricted(drvm) &&
+    peopleSettingsOf(drvm.request).accounts !== 'site';
+  if (!isOffered || others.length === 0) return {};
+  return { otherEnvironments: others.map((row) => environmentSpecOf(row.name, row)) };
+}
+
 /** The writable folders hold the department's own work, which restricted members must not reach. */
-function siteFoldersOf({ tenant, owner, seat }: SpecifiedDrvm): string[] {
-  const isRestricted = owner ? owner.role === 'member' && owner.restricted : seat !== null;
-  return isRestricted ? tenant.folders.filter((folder) => !isWritableFolder(folder)) : tenant.folders;
+function siteFoldersOf(drvm: SpecifiedDrvm): string[] {
+  const { tenant } = drvm;
+  return isRestricted(drvm) ? tenant.folders.filter((folder) => !isWritableFolder(folder)) : tenant.folders;
 }
 
 /**

@@ -26,7 +26,7 @@ import {
 import {
   addedPackages,
   freezeCommand,
-  installCommand,
+  installCommands,
   listCommand,
   packageIn,
   pipFailure,
@@ -122,7 +122,7 @@ async function solve(work: Work, packages: readonly string[]): Promise<ReturnTyp
   const command = createCommand(installation, packages, '--dry-run', '--json');
   const { output, failure } = await sandbox.network.discoverSources(() => run(work, command));
   try {
-    return readSolution(output, installation.channels, failure);
+    return readSolution(output, installation, failure);
   } catch (error) {
     if (error instanceof Unsolvable)
       for (const line of error.report) await progress.log(`| ${printable(line)}`);
@@ -131,15 +131,23 @@ async function solve(work: Work, packages: readonly string[]): Promise<ReturnTyp
 }
 
 async function installWithPip(work: Work): Promise<string[]> {
-  const { installation, sandbox, progress, signal } = work;
-  const { version, platform } = installation;
+  const { installation, sandbox, progress } = work;
+  const { version, pipOptions } = installation;
   const asked = installation.packages.filter(isOfPip);
   if (asked.length === 0) return [];
-  await progress.log(`$ pip install ${printable(asked.join(' '))}`);
+  await progress.log(`$ pip install ${printable([...pipOptions, ...asked].join(' '))}`);
   // Its failure does not matter: a site's index need not have that package.
   await sandbox.network.discoverSources(() => run(work, probeIndexCommand(version)));
   const before = await outputOf(work, listCommand(version));
-  const { process: child, done } = startInSandbox(sandbox, installCommand(version, platform, asked), signal);
+  for (const command of installCommands(installation, asked)) await runPip(work, command);
+  const frozen = asked.some((spec) => spec.includes('://'))
+    ? await outputOf(work, freezeCommand(version))
+    : '';
+  return addedPackages(before, await outputOf(work, listCommand(version)), frozen, installation);
+}
+
+async function runPip({ sandbox, progress, signal }: Work, command: readonly string[]): Promise<void> {
+  const { process: child, done } = startInSandbox(sandbox, command, signal);
   const last: string[] = [];
   for await (const line of linesOf(child.stdout!.setEncoding('utf8'))) {
     if (line.startsWith('Requirement already satisfied')) continue;
@@ -149,10 +157,6 @@ async function installWithPip(work: Work): Promise<string[]> {
   }
   await done.catch(() => Promise.reject(signal.aborted ? signal.reason : pipFailure(last, progress.current)));
   progress.current = undefined;
-  const frozen = asked.some((spec) => spec.includes('://'))
-    ? await outputOf(work, freezeCommand(version))
-    : '';
-  return addedPackages(before, await outputOf(work, listCommand(version)), frozen);
 }
 
 async function run(

@@ -49,12 +49,23 @@ const Solution = z.object({
           build: z.string(),
           size: z.number(),
           channel: z.string().default(''),
+          md5: z.string().nullish(),
+          sha256: z.string().nullish(),
         }),
       ),
     })
     .optional(),
   log_history: z.array(z.object({ level: z.string(), message: z.string() })).default([]),
 });
+
+/** The API adds the cause and the lines of the file. */
+export const uninstallable = (
+  names: readonly string[],
+  cause: { areMissing: boolean; isOfPip?: boolean; hashes?: 'differ' | 'lack' },
+): DrvsError =>
+  new DrvsError('InvalidInput', msg`these packages cannot be installed: ${names.join(', ')}`, {
+    details: { unsolved: [...new Set(names)], ...cause },
+  });
 
 /** The solver has found no set of packages. */
 export class Unsolvable extends DrvsError {
@@ -73,12 +84,12 @@ export class Unsolvable extends DrvsError {
 }
 
 /**
- * Reads the output of `create --dry-run --json`.
+ * Reads the output of `create --dry-run --json`, and checks its hashes. The installer checks each download against those.
  * @param failure the end of its standard error, if it has failed
  */
 export function readSolution(
   output: string,
-  channels: readonly string[],
+  { channels, hashes }: { channels: readonly string[]; hashes: Readonly<Record<string, string[]>> },
   failure?: string,
 ): { packages: string[]; downloadBytes: number } {
   const { actions, log_history: log } = Solution.catch({ log_history: [] }).parse(jsonOrNull(output));
@@ -90,6 +101,16 @@ export function readSolution(
     if (report !== undefined) throw new Unsolvable(report.split('\n'));
     throw unreachable(errors[0] ?? failure ?? 'it printed no solution');
   }
+  const differing = actions.LINK.filter(
+    ({ name, md5, sha256 }) =>
+      Object.hasOwn(hashes, name) &&
+      !hashes[name]!.some((hash) => [`md5:${md5}`, `sha256:${sha256}`].includes(hash)),
+  );
+  if (differing.length > 0)
+    throw uninstallable(
+      differing.map(({ name }) => name),
+      { areMissing: false, hashes: 'differ' },
+    );
   const packages = actions.LINK.map(({ name, version, build, channel }) => {
     // It is a URL if the node has a mirror.
     const path = `/${channel.replace(/\/(noarch|linux-\w+)$/, '')}`;

@@ -2,6 +2,7 @@
 import {
   DrvsError,
   environmentPrefix,
+  hashKeyOf,
   msg,
   PIP_BUILD,
   PIP_PREFIX,
@@ -10,7 +11,18 @@ import {
   pipName,
 } from '@drvs/contracts';
 import { z } from 'zod';
-import { ACTIVATE } from './micromamba.js';
+import { ACTIVATE, uninstallable } from './micromamba.js';
+
+const REQUIREMENTS = '/tmp/requirements.txt';
+/** The first argument counts the requirements, which the command follows. */
+const WITH_REQUIREMENTS = `printf '%s\\n' "\${@:2:$1}" >${REQUIREMENTS} && exec "\${@:$1+2}"`;
+
+interface PipRequest {
+  version: string;
+  platform: Platform;
+  hashes: Readonly<Record<string, string[]>>;
+  pipOptions: readonly string[];
+}
 
 /** The activation gives a package that is built from source the environment's compilers. */
 const RUN = `${ACTIVATE}
@@ -35,17 +47,30 @@ export function indexVariables(index: string | undefined): NodeJS.ProcessEnv {
   return { PIP_INDEX_URL: index, ...(protocol === 'http:' && { PIP_TRUSTED_HOST: hostname }) };
 }
 
-/** Its errors are part of its output. @param specs requirements, or the packages of an earlier installation */
-export function installCommand(version: string, platform: Platform, specs: readonly string[]): string[] {
+/** Their errors are part of their output. @param specs requirements, or the packages of an earlier installation */
+export function installCommands(request: PipRequest, specs: readonly string[]): string[][] {
+  const { version, platform, hashes, pipOptions } = request;
   const isExact = !specs.some((spec) => spec.startsWith(PIP_PREFIX));
   const wanted = specs.map((spec) => {
-    if (!isExact) return spec.slice(PIP_PREFIX.length);
+    // A semicolon that follows a URL at once would be part of it.
+    if (!isExact) return spec.slice(PIP_PREFIX.length).replace(/(:\/\/\S*);/, '$1 ;');
     const [name, number] = spec.split('=');
     return spec.includes('@') ? name + spec.slice(spec.indexOf('@')) : `${name}===${number}`;
   });
-  const options = ['--no-cache-dir', '--retries', '2', ...(isExact ? ['--no-deps'] : [])];
-  const command = pipCommand(version, manylinuxModule(platform), ['install', ...options, '--', ...wanted]);
-  return ['sh', '-c', 'exec "$@" 2>&1 </dev/null', 'sh', ...command];
+  const options = ['--no-cache-dir', '--retries', '2', ...pipOptions, ...(isExact ? ['--no-deps'] : [])];
+  const install = (...args: string[]): string[] => [
+    ...['sh', '-c', 'exec "$@" 2>&1 </dev/null', 'sh'],
+    ...pipCommand(version, manylinuxModule(platform), ['install', ...options, ...args]),
+  ];
+  if (!specs.some((spec) => hashes[hashKeyOf(spec)])) return [install('--', ...wanted)];
+  // pip takes hashes only from a file.
+  const lines = specs.map((spec, at) => [wanted[at], ...(hashes[hashKeyOf(spec)] ?? [])].join(' --hash='));
+  const fromFile = (...args: string[]): string[] => [
+    ...['bash', '-c', WITH_REQUIREMENTS, 'bash', String(lines.length), ...lines],
+    ...install('--requirement', REQUIREMENTS, ...args),
+  ];
+  // pip would keep, unchecked, a release that conda has installed for the kernel. The second run checks the dependencies.
+  return [fromFile('--force-reinstall', '--no-deps'), ...(options.includes('--no-deps') ? [] : [fromFile()])];
 }
 
 /** Contacts the configured indexes and the host of their files. It builds nothing, and runs no activation script. */
@@ -81,7 +106,12 @@ const Listing = z.array(z.object({ name: z.string(), version: z.string() }));
  * @param frozen the output of `freezeCommand`, which has the commit or the hash of each package from a URL
  * @returns the packages that pip has added or replaced between two outputs of `listCommand`
  */
-export function addedPackages(before: string, after: string, frozen: string): string[] {
+export function addedPackages(
+  before: string,
+  after: string,
+  frozen: string,
+  { hashes }: Pick<PipRequest, 'hashes'>,
+): string[] {
   const specsOf = (output: string): string[] =>
     Listing.parse(JSON.parse(/^\[.*\]$/m.exec(output)?.[0] ?? output)).map(
       ({ name, version }) => `${pipName(name)}=${version}=${PIP_BUILD}`,
@@ -92,7 +122,7 @@ export function addedPackages(before: string, after: string, frozen: string): st
   );
   return specsOf(after).flatMap((spec) => {
     const url = urls.get(packageName(spec));
-    return url ? `${spec}@${url}` : known.has(spec) ? [] : spec;
+    return url ? `${spec}@${url}` : known.has(spec) && !hashes[hashKeyOf(spec)] ? [] : spec;
   });
 }
 
@@ -104,9 +134,14 @@ export const packageIn = (line: string): string | undefined =>
 export function pipFailure(lines: readonly string[], current: string | undefined): DrvsError {
   const found = (pattern: RegExp): string[] => lines.flatMap((line) => pattern.exec(line)?.[1] ?? []);
   const unsolved = (names: readonly string[], areMissing: boolean): DrvsError =>
-    new DrvsError('InvalidInput', msg`these packages cannot be installed: ${names.join(', ')}`, {
-      details: { unsolved: [...new Set(names)], areMissing, isOfPip: true },
-    });
+    uninstallable(names, { areMissing, isOfPip: true });
+  const report = lines.findIndex((line) => /^ERROR: .*(HASHES|require-hashes|verify hashes)/.test(line));
+  if (report >= 0) {
+    const named = lines.slice(report).flatMap((line) => /^ {4}(\S+?):?(?: |$)/.exec(line)?.[1] ?? []);
+    const names = named.map((text) => (/^[a-z+]+:\/\//.test(text) ? hashKeyOf(text) : packageName(text)));
+    const hashes = lines[report]!.includes('DO NOT MATCH') ? 'differ' : 'lack';
+    return uninstallable(names, { areMissing: false, isOfPip: true, hashes });
+  }
   const missing = found(/^ERROR: No matching distribution found for ([\w.-]+)/);
   const [outage] = found(/connection broken by (.*)/);
   if (outage && missing.length > 0) {
@@ -118,7 +153,7 @@ export function pipFailure(lines: readonly string[], current: string | undefined
   const [conflict] = found(/^ERROR: Cannot install (.*) because these package versions have conflicting/);
   if (conflict)
     return unsolved(
-      conflict.split(/, | and /).map((each) => /^[\w.-]*/.exec(each)![0]),
+      conflict.split(/, | and /).flatMap((each) => /^\w[\w.-]*/.exec(each)?.[0] ?? []),
       false,
     );
   const names = found(/^Failed to build (.*)/)[0] ?? current ?? 'pip';

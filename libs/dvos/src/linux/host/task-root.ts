@@ -7,6 +7,7 @@ import { hostMounts } from '../../host/mount-table.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
 import { PROGRAM_FOLDERS } from '../../supervisor/host/support.js';
 import { ACTIVATION_SCRIPT } from '../../supervisor/init/settings.js';
+import { DEFINE_COMMANDS } from '../environment-commands.js';
 import { copyHostEtc, MAX_FILE_BYTES, MODULE_PROFILES } from './host-etc.js';
 import { IDENTITY_FOLDER, IDENTITY_LIBRARY, PRELOAD_LIST } from './identity-library.js';
 import { makePublicFolder, writeReadable } from './public-files.js';
@@ -30,7 +31,7 @@ const ACCOUNTS = {
 
 const SHELL_SETUP = `PS1='\\u@\\h:\\w\\$ '\n. ${MODULE_SETUP}\n`;
 /** The end of /etc/profile. A home without a profile of its own gets what Debian's would do. */
-const LOGIN_SETUP = `[ ! -r ${ACTIVATION_SCRIPT} ] || . ${ACTIVATION_SCRIPT}
+const LOGIN_SETUP = `${DEFINE_COMMANDS}{ command -v __drvs_keep >/dev/null && __drvs_keep; } || [ ! -r ${ACTIVATION_SCRIPT} ] || . ${ACTIVATION_SCRIPT}
 if [ -n "\${BASH_VERSION-}" ] && [ -r ~/.bashrc ] && [ ! -e ~/.bash_profile ] && [ ! -e ~/.bash_login ] && [ ! -e ~/.profile ]; then
   . ~/.bashrc
 fi
@@ -38,7 +39,7 @@ fi
 const HOST_SETTINGS = {
   'nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files dns\n',
   profile: SHELL_SETUP + LOGIN_SETUP,
-  'bash.bashrc': SHELL_SETUP,
+  'bash.bashrc': SHELL_SETUP + DEFINE_COMMANDS,
   // A script may have been started with -e or -u, which these files do not expect.
   [basename(MODULE_SETUP)]: `drvs_flags=$-; set +eu
 ${MODULE_PROFILES.map((name) => `[ ! -r /etc/${name} ] || . /etc/${name}`).join('\n')}

@@ -6,6 +6,7 @@ import { logFailure } from '../../driver/log-failure.js';
 import type { Command } from '../../supervisor/init/command.js';
 import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
 import type { Task } from '../../supervisor/primary/task.js';
+import { shellOfScript } from '../environment-commands.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { type CapacityDeps, jobSlices, misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
@@ -154,7 +155,7 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
     createFile(HOST_FILE, Buffer.from(hosts)),
     ['umask', `${umask}`, 'cd', command.cwd, 'open', '0', 'r', stdin, 'open', '1', mode, stdout],
     stderr === stdout ? ['merge'] : ['open', '2', mode, stderr],
-    ['exec', SCRIPT, ...command.argv],
+    ['exec', ...shellOfScript(Buffer.from(script, 'base64'), deps.spec().linux), SCRIPT, ...command.argv],
   ];
   const { ranks, cpusPerRank } = submission.request;
   const env = definedOf({

@@ -64,8 +64,8 @@ export class Launcher {
   /** The variables of the current version of the DRVM's software environment. */
   softwareEnvironment(user: string | undefined): Record<string, string> {
     const { slice, spec, people } = this.deps;
-    const { PATH = DEFAULT_ENVIRONMENT.PATH } = imageEnvironment(slice.layout.environment);
-    const env = softwareEnvironment(spec().linux?.environment, PATH);
+    const { PATH = DEFAULT_ENVIRONMENT.PATH, BASH_ENV } = imageEnvironment(slice.layout.environment);
+    const env = softwareEnvironment(spec().linux, { PATH, BASH_ENV });
     return withGpuNotice(this.deps, forAccount(env, people.accountOf(user)));
   }
 

@@ -1,5 +1,5 @@
 /** How tasks find their DRVM's software environment. A task keeps the version with which it has started. */
-import { type EnvironmentSpec, environmentPrefix } from '@drvs/contracts';
+import { type EnvironmentSpec, environmentPrefix, type LinuxSpec } from '@drvs/contracts';
 import { variablePairs } from './image-environment.js';
 
 /** The environment's programs follow this entry of the PATH, so the user's own and the Slurm commands come first. */
@@ -7,11 +7,30 @@ export const PATH_ANCHOR = '/.drvs/bin/slurm:';
 /** Jupyter's files for the current version, in every task. */
 export const JUPYTER_FOLDER = '/etc/drvs/jupyter';
 
+/** What `conda` and `module` need (linux/environment-commands.ts). */
+export const CONDA_FOLDER = '/etc/drvs/conda';
+export const SHELL_COMMANDS = `${CONDA_FOLDER}/etc/profile.d/conda.sh`;
+/** For BASH_ENV. It first reads the file that was named there before, which DRVS_BASH_ENV names. */
+export const BASH_SETUP = '/etc/drvs/bash-env.sh';
+
+export type SoftwareSpec = Pick<LinuxSpec, 'environment' | 'otherEnvironments'>;
+
+/** Those that a shell can activate. */
+export const environmentsOf = ({
+  environment,
+  otherEnvironments = [],
+}: SoftwareSpec = {}): EnvironmentSpec[] =>
+  [...(environment ? [environment] : []), ...otherEnvironments].filter(({ version }) => version !== null);
+
 /** All but the PATH. */
 export function softwareVariables(environment: EnvironmentSpec | undefined): Record<string, string> {
   if (!environment?.version) return {};
   const prefix = environmentPrefix(environment.version);
-  const own = Object.fromEntries(variablePairs(environment.variables));
+  const own = {
+    ...Object.fromEntries(variablePairs(environment.variables)),
+    CONDA_DEFAULT_ENV: environment.name,
+    DRVS_ENVIRONMENT_NAME: environment.name,
+  };
   return {
     ...own,
     // A shell or a kernel that changes to another version removes these first.
@@ -21,16 +40,19 @@ export function softwareVariables(environment: EnvironmentSpec | undefined): Rec
   };
 }
 
-/** What the environment changes in a task's variables. @param path the task's PATH without it */
+/** What the environments change in a task's variables. @param image those variables without them */
 export function softwareEnvironment(
-  environment: EnvironmentSpec | undefined,
-  path: string,
+  spec: SoftwareSpec | undefined,
+  image: { PATH: string; BASH_ENV?: string },
 ): Record<string, string> {
-  const variables = softwareVariables(environment);
-  if (variables.DRVS_ENVIRONMENT === undefined) return {};
+  if (environmentsOf(spec).length === 0) return {};
+  const variables = softwareVariables(spec?.environment);
+  const bin = variables.DRVS_ENVIRONMENT ? `${variables.DRVS_ENVIRONMENT}/bin:` : '';
   return {
     ...variables,
-    PATH: path.replace(PATH_ANCHOR, `${PATH_ANCHOR}${variables.DRVS_ENVIRONMENT}/bin:`),
+    PATH: `${image.PATH.replace(PATH_ANCHOR, PATH_ANCHOR + bin)}:${CONDA_FOLDER}/bin`,
+    BASH_ENV: BASH_SETUP,
+    ...(image.BASH_ENV && { DRVS_BASH_ENV: image.BASH_ENV }),
   };
 }
 

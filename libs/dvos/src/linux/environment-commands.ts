@@ -1,0 +1,112 @@
+/**
+ * The files through which `conda activate NAME` and `module load NAME` work in tasks. The folder looks like conda's own,
+ * since scripts source files below `conda info --base`.
+ *
+ *     /etc/drvs/conda/bin/                       last in the PATH
+ *                     etc/profile.d/conda.sh     the shell functions
+ *                     envs/NAME                  sets the shell's arguments to the prefix and the variables
+ *                     modules/NAME/drvs          for the site's Lmod or Environment Modules
+ *                     default                    the name of the DRVM's own environment
+ */
+import { chmodSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import type { EnvironmentSpec } from '@drvs/contracts';
+import { replaceSetting } from '../supervisor/init/settings.js';
+import {
+  BASH_SETUP,
+  CONDA_FOLDER,
+  environmentsOf,
+  PATH_ANCHOR,
+  SHELL_COMMANDS,
+  type SoftwareSpec,
+  softwareVariables,
+} from '../supervisor/primary/software-environment.js';
+import { SHELL_FUNCTIONS } from './environment-shell.js';
+
+export const DEFINE_COMMANDS = `[ ! -r ${SHELL_COMMANDS} ] || . ${SHELL_COMMANDS}\n`;
+
+/** In a virtual environment's `bin`, `source NAME` means the file there, which bash looks for only after the PATH. */
+const sourced = (
+  name: string,
+): string => `if [ $# = 0 ] && [ -f ./${name} ] && [ "$PWD" != ${CONDA_FOLDER}/bin ]; then
+  . ./${name}
+else
+  . ${SHELL_COMMANDS}
+  __drvs_conda ${name} "$@"
+fi
+`;
+
+const PROGRAM = `#!/bin/sh
+. ${SHELL_COMMANDS}
+case \${1-} in activate | deactivate)
+  [ "$1 \${2-}" != "activate \${CONDA_DEFAULT_ENV:-/}" ] || exit 0
+  echo "conda: this shell has no function conda. First run: . ${SHELL_COMMANDS}" >&2
+  exit 1
+esac
+__drvs_conda "$@"
+`;
+
+export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+
+function argumentsOf(environment: EnvironmentSpec): string {
+  const variables = softwareVariables(environment);
+  const words = [variables.DRVS_ENVIRONMENT!, ...Object.entries(variables).map((pair) => pair.join('='))];
+  return `set -- ${words.map(quoted).join(' ')}\n`;
+}
+
+/** It lies on top of the active environment, as modules do, so it leaves DRVS's record of that alone. */
+function moduleFileOf(environment: EnvironmentSpec): string {
+  const variables = softwareVariables(environment);
+  const settings = Object.entries(variables)
+    .filter(([name]) => !name.startsWith('DRVS_'))
+    .map(([name, value]) => `$set ${name} "${value.replace(/[\\"$[\]{}]/g, '\\$&')}"\n`);
+  return `#%Module
+module-whatis "The software environment ${environment.name} of DRVS"
+if {[module-info mode load] && ![file isdirectory ${variables.DRVS_ENVIRONMENT}/conda-meta]} {
+  error "the environment ${environment.name} is not installed in the storage pool"
+}
+set set [expr {[info commands pushenv] eq "" ? "setenv" : "pushenv"}]
+${settings.join('')}prepend-path PATH ${PATH_ANCHOR}${variables.DRVS_ENVIRONMENT}/bin
+`;
+}
+
+/** @param settings the tasks' `/etc/drvs` */
+export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | undefined): void {
+  const chain = `[ ! -r "\${DRVS_BASH_ENV-}" ] || . "$DRVS_BASH_ENV"\n`;
+  replaceSetting(join(settings, basename(BASH_SETUP)), chain + DEFINE_COMMANDS);
+  const folder = join(settings, basename(CONDA_FOLDER));
+  const environments = environmentsOf(spec);
+  if (environments.length === 0) {
+    rmSync(folder, { recursive: true, force: true });
+    return;
+  }
+  const modules = environments.map(({ name }) => `modules/${name}`);
+  for (const path of ['', 'bin', 'etc', 'etc/profile.d', 'envs', 'modules', ...modules]) {
+    mkdirSync(join(folder, path), { recursive: true });
+    chmodSync(join(folder, path), 0o755);
+  }
+  replaceSetting(join(folder, 'default'), spec?.environment?.name ?? '');
+  for (const each of environments) {
+    replaceSetting(join(folder, 'envs', each.name), argumentsOf(each));
+    // Lmod ranks this version below any number, so a module of the site with the same name stays the default.
+    replaceSetting(join(folder, 'modules', each.name, 'drvs'), moduleFileOf(each));
+  }
+  for (const path of ['envs', 'modules'])
+    for (const name of readdirSync(join(folder, path)))
+      if (!environments.some((each) => each.name === name))
+        rmSync(join(folder, path, name), { recursive: true });
+  replaceSetting(join(folder, SHELL_COMMANDS.slice(CONDA_FOLDER.length)), SHELL_FUNCTIONS);
+  for (const name of ['activate', 'deactivate']) replaceSetting(join(folder, 'bin', name), sourced(name));
+  replaceSetting(join(folder, 'bin/conda'), PROGRAM);
+  chmodSync(join(folder, 'bin/conda'), 0o755);
+}
+
+/** `sh`, which also runs `sbatch --wrap`, reads no BASH_ENV. @returns what precedes the path of a job's script in its command */
+export function shellOfScript(script: Buffer, spec: SoftwareSpec | undefined): string[] {
+  const match = /^#! ?(\/bin\/sh|\/usr\/bin\/sh|\/usr\/bin\/env sh)( -[eux]+)? *\n/.exec(
+    script.toString('latin1', 0, 64),
+  );
+  if (match === null || environmentsOf(spec).length === 0) return [];
+  const options = match[2] ? `set${match[2]}; ` : '';
+  return [...match[1]!.split(' '), '-c', `${DEFINE_COMMANDS}${options}. "$0"`];
+}
