@@ -1,9 +1,10 @@
 // Device numbers, start times and CPU time: kept by the preloaded library, which must also disturb no program.
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { labDescribe, labTest, scaled } from '../support/lab.js';
+import { isLab, labDescribe, labTest, labTestWith, scaled } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 
@@ -74,8 +75,48 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('ready\nbusy: ok\n');
     });
 
-    test('lets an alarm during the pause end a blocked write', async () => {
-      const task = await startWaiting('cc ../alarmed-write.c; ./a.out');
+    /** Runs each command in a folder of its own, and stops their task in every way that there is. */
+    async function outputAfterPauses(commands: string[]) {
+      const runs = commands.map(
+        (command, at) => `mkdir ${at}; ln -s ../go ${at}; (cd ${at}; ${command}) &
+        until [ -e ${at}/ready ]; do kill -0 $!; sleep 0.1; done`,
+      );
+      const task = await startWaiting(`${runs.join('\n')}; : >ready; wait`);
+      const locker = await startWaiting("flock lock sh -c ': >ready; until [ -e go ]; do sleep 0.1; done'");
+      // This freezes the other task.
+      await move(locker.pid);
+      await finish(locker);
+      for (let round = 0; round < scaled({ ci: 1, lab: 2 }); round++)
+        for (const node of ['node2', 'node1']) await move(task.pid, node);
+      if (isLab) {
+        await suspend();
+        await drvm.restart();
+      }
+      return finish(task);
+    }
+
+    test('keeps the CPU clocks and blocked transfers of static programs', async () => {
+      const compilers = scaled({
+        ci: ['cc -static', 'musl-gcc -static'],
+        lab: ['cc -static', 'musl-gcc -static', 'cc -static-pie', 'musl-gcc', 'cc'],
+      });
+      const commands = compilers.map((compiler) => `${compiler} -pthread ../../static-calls.c; ./a.out`);
+      expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
+    });
+
+    labTestWith('go')(
+      'keeps those of a Go program that listens',
+      async () => {
+        execFileSync('go', ['build', '-o', inHome('listener'), join(GUESTS, 'listener.go')], {
+          env: { ...process.env, CGO_ENABLED: '0' },
+        });
+        expect(await outputAfterPauses(['../../listener'])).toBe('same\n');
+      },
+      SLOW_MS,
+    );
+
+    test.each(['cc', 'cc -static'])('lets an alarm during the pause end a blocked write: %s', async (cc) => {
+      const task = await startWaiting(`${cc} ../alarmed-write.c; ./a.out`);
       for (let round = 0; round < scaled({ ci: 1, lab: 20 }); round++)
         for (const node of ['node2', 'node1']) await move(task.pid, node);
       expect(await finish(task)).toBe('done\n');

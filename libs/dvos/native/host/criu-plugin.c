@@ -3,6 +3,7 @@
  * would lose, and holds a restored task for the agent's comparison.
  */
 #include "identity.h"
+#include "injection.h"
 #include "waits.h"
 
 #include <errno.h>
@@ -21,6 +22,11 @@ HOOK __attribute__((weak)) int drvs_act_as_site_account(void);
 static bool is_dumping;
 
 static void continue_wait(pid_t thread) { wait_continue(thread, false); }
+
+static void prepare_release(pid_t thread) {
+  wait_admit_signals(thread);
+  wait_finish_transfer(thread);
+}
 
 static void mark(const char *name) { close(open(in_checkpoint(name), O_WRONLY | O_CREAT | O_CLOEXEC, 0644)); }
 
@@ -56,7 +62,8 @@ HOOK int cr_plugin_checkpoint_devices(int process) {
 /* The last hook before restored threads run. It too is called for each process, the init first. */
 HOOK int cr_plugin_resume_devices_late(int process) {
   if (process_count == 0) hold_restored_task(process);
-  for_each_thread(process, wait_admit_signals);
+  for_each_thread(process, prepare_release);
+  patch_clock_calls(process);
   return -ENOTSUP;
 }
 
@@ -64,5 +71,5 @@ HOOK int cr_plugin_resume_devices_late(int process) {
 HOOK void cr_plugin_fini(void) {
   if (!is_dumping) return;
   refill_terminals();
-  for (size_t at = 0; at < process_count; at++) for_each_thread(processes[at].host_pid, wait_admit_signals);
+  for (size_t at = 0; at < process_count; at++) for_each_thread(processes[at].host_pid, prepare_release);
 }

@@ -37,7 +37,7 @@ long ptrace(int request, pid_t thread, void *address, void *data) {
   static long (*real)(int, ...);
   if (!real) real = dlsym(RTLD_NEXT, "ptrace");
   if (request == SET_OPTIONS && getenv("DRVS_PRE_DUMP")) wait_continue(thread, false);
-  if (request == DETACH && getenv("DRVS_PRE_DUMP")) wait_admit_signals(thread);
+  if (request == DETACH && getenv("DRVS_PRE_DUMP")) wait_admit_signals(thread), wait_finish_transfer(thread);
   bool is_restoring = strcmp(getenv("DRVS_STEP") ?: "", "restore") == 0;
   if ((request == SEIZE || request == SET_OPTIONS) && is_restoring) data = (void *)((long)data | EXIT_KILL);
   long result = real(request, thread, address, data);

@@ -1,4 +1,4 @@
-/* Runs one system call in a process that CRIU has stopped at the end of another, and leaves its registers and memory as they were. */
+/* Runs one system call in a thread that its tracer has stopped at the end of another, and leaves its registers and memory as they were. */
 #include "stopped-task.h"
 
 #include <elf.h>
@@ -22,16 +22,18 @@ static const uint8_t INSTRUCTION[] = {0x0f, 0x05};
 enum { INSTRUCTION_ALIGNMENT = 1 };
 static uint64_t stack_of(const Registers *r) { return r->rsp; }
 static long result_of(const Registers *r) { return r->rax; }
-static void set_call(Registers *r, uint64_t address, long number, long first, long second, long third) {
-  r->rip = address, r->orig_rax = -1, r->rax = number, r->rdi = first, r->rsi = second, r->rdx = third, r->r10 = 0;
+static void set_call(Registers *r, uint64_t address, long number, const long values[6]) {
+  r->rip = address, r->orig_rax = -1, r->rax = number;
+  r->rdi = values[0], r->rsi = values[1], r->rdx = values[2], r->r10 = values[3], r->r8 = values[4], r->r9 = values[5];
 }
 #else
 static const uint8_t INSTRUCTION[] = {0x01, 0x00, 0x00, 0xd4};
 enum { INSTRUCTION_ALIGNMENT = 4 };
 static uint64_t stack_of(const Registers *r) { return r->sp; }
 static long result_of(const Registers *r) { return r->regs[0]; }
-static void set_call(Registers *r, uint64_t address, long number, long first, long second, long third) {
-  r->pc = address, r->regs[8] = number, r->regs[0] = first, r->regs[1] = second, r->regs[2] = third, r->regs[3] = 0;
+static void set_call(Registers *r, uint64_t address, long number, const long values[6]) {
+  r->pc = address, r->regs[8] = number;
+  memcpy(r->regs, values, 6 * sizeof *values);
 }
 #endif
 
@@ -70,13 +72,19 @@ static bool run_call(pid_t process) {
 }
 
 long remote_call(pid_t process, long number, long first, long second, long third, const void *data, size_t bytes) {
+  return remote_call_with(process, number, (long[6]){first, second, third}, data, bytes);
+}
+
+long remote_call_with(pid_t process, long number, const long arguments[6], const void *data, size_t bytes) {
   Registers saved, registers;
   uint8_t covered[MAX_DATA_BYTES];
   uint64_t instruction = find_instruction(process), mask, all = ~0ULL;
   if (!instruction || bytes > sizeof covered || !access_registers(PTRACE_GETREGSET, process, &saved)) return -ESRCH;
   uint64_t stack = stack_of(&saved);
   registers = saved;
-  set_call(&registers, instruction, number, first, second == DATA_ADDRESS ? (long)stack : second, third == DATA_ADDRESS ? (long)stack : third);
+  long values[6];
+  for (int at = 0; at < 6; at++) values[at] = arguments[at] == DATA_ADDRESS ? (long)stack : arguments[at];
+  set_call(&registers, instruction, number, values);
   bool has_run = ptrace((int)GET_SIGNAL_MASK, process, sizeof mask, &mask) == 0 && ptrace((int)SET_SIGNAL_MASK, process, sizeof all, &all) == 0 &&
                  access_memory(process_vm_readv, process, stack, covered, bytes) && access_memory(process_vm_writev, process, stack, data, bytes) &&
                  access_registers(PTRACE_SETREGSET, process, &registers) && run_call(process) && access_registers(PTRACE_GETREGSET, process, &registers);

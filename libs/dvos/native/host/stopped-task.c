@@ -94,6 +94,17 @@ unsigned long auxiliary_value(pid_t process, unsigned long type) {
   return entry[0] == type ? entry[1] : 0;
 }
 
+long long proc_number(pid_t thread, const char *file, const char *format) {
+  char line[256];
+  long long number = 0;
+  snprintf(line, sizeof line, "/proc/%d/%s", thread, file);
+  FILE *stream = fopen(line, "re");
+  if (!stream) return 0;
+  while (fgets(line, sizeof line, stream) && sscanf(line, format, &number) < 1) continue;
+  fclose(stream);
+  return number;
+}
+
 const char *in_checkpoint(const char *name) {
   static char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", getenv("DRVS_CHECKPOINT"), name);

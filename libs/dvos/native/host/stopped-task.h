@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <sys/types.h>
 
+/* Some are also part of the library that CRIU preloads. */
+#pragma GCC visibility push(hidden)
+
 typedef struct {
   pid_t host_pid;
   /* Its pid inside the task. */
@@ -27,6 +30,8 @@ void for_each_descriptor(void (*work)(const Process *process, int fd, const char
 int copy_descriptor(const Process *process, int fd);
 /* An entry of the auxiliary vector, such as AT_PHDR; 0 if there is none. */
 unsigned long auxiliary_value(pid_t process, unsigned long type);
+/* The first number in a line of a file in /proc that matches `format`; 0 if there is none. */
+long long proc_number(pid_t thread, const char *file, const char *format);
 /* The path of a file in the checkpoint's folder (checkpoint-folder.ts), valid until the next call. */
 const char *in_checkpoint(const char *name);
 #define EMPTY_HASH 2166136261U
@@ -53,12 +58,15 @@ bool load_terminals(FILE *image);
 
 /* remote-call.c */
 
-/* As the second or third argument of `remote_call`: the address of a copy of `data` in the process. */
+/* As an argument of `remote_call`: the address of a copy of `data` in the process. */
 #define DATA_ADDRESS LONG_MIN
-/* Makes a restored process call the kernel. Returns the call's result, or a negative error number. */
+/* Makes a stopped thread call the kernel. Returns the call's result, or a negative error number. */
 long remote_call(pid_t process, long number, long first, long second, long third, const void *data, size_t bytes);
+long remote_call_with(pid_t process, long number, const long arguments[6], const void *data, size_t bytes);
 
 /* restore-hold.c */
 
 /* Repairs the restored task, and returns when the agent releases it. Otherwise CRIU exits, which kills the task. */
 void hold_restored_task(pid_t init);
+
+#pragma GCC visibility pop

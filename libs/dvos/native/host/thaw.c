@@ -20,6 +20,14 @@ static void give_up(int signal) {
   _exit(0);
 }
 
+/* It may make the thread call the kernel, which neither our exit nor a seccomp filter of the program's own must cut short. */
+static void finish_transfer(pid_t thread) {
+  unsigned left = alarm(0);
+  ptrace(PTRACE_SETOPTIONS, thread, 0, PTRACE_O_SUSPEND_SECCOMP);
+  wait_finish_transfer(thread);
+  alarm(left ?: 1);
+}
+
 int main(int count, char **arguments) {
   if (count != 4) return 2;
   FILE *threads = fopen(arguments[1], "re");
@@ -35,6 +43,7 @@ int main(int count, char **arguments) {
     if (!WIFSTOPPED(status)) continue;
     wait_continue(thread, true);
     bool is_signal = status >> 16 == 0;
+    if (!is_signal) finish_transfer(thread);
     ptrace(PTRACE_DETACH, thread, 0, (long)(is_signal ? WSTOPSIG(status) : 0));
   }
   return 0;

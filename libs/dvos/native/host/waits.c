@@ -3,13 +3,16 @@
 #ifndef __x86_64__
 void wait_continue(pid_t thread, bool has_restart_block) { (void)thread, (void)has_restart_block; }
 void wait_admit_signals(pid_t thread) { (void)thread; }
+void wait_finish_transfer(pid_t thread) { (void)thread; }
 #else
 #include "identity.h"
+#include "injection.h"
 
 #include <errno.h>
 #include <linux/futex.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -24,7 +27,7 @@ typedef struct user_regs_struct Registers;
 enum { ERESTARTSYS = 512, ERESTARTNOHAND = 514, ERESTART_RESTARTBLOCK = 516 };
 /* Older headers lack these. */
 enum { SYS_PIDFD_OPEN = 434, SYS_PIDFD_GETFD = 438, SYS_EPOLL_PWAIT2 = 441 };
-enum { SYSCALL_INSTRUCTION = 0x050f, SYSCALL_BYTES = 2, UNKNOWN = -1, NEVER = -1 };
+enum { SYSCALL_INSTRUCTION = 0x050f, UNKNOWN = -1, NEVER = -1 };
 
 /*
  * A repeated call waits for its whole timeout again, so one that is longer than the interval between checkpoints would never
@@ -34,23 +37,14 @@ enum { SYSCALL_INSTRUCTION = 0x050f, SYSCALL_BYTES = 2, UNKNOWN = -1, NEVER = -1
 enum { TICK_MS = 100, TIME_SHIFT = 32, TIME_MASK = (1 << 28) - 1, CODE_SHIFT = 60 };
 enum { TAG_NOHAND = 1, TAG_SYS = 2 };
 
+/* A restored thread no longer shows which call it has made. So a transfer's number is kept with this tag in r11, which every call overwrites. */
+static const uint64_t TRANSFER_TAG = 0x5452414e53460000, CALL_MASK = 0xffff;
+
 static bool are_tags_ignored(void) { return syscall((long)TAG_NOHAND << CODE_SHIFT | SYS_getpid) == getpid(); }
 
 static bool peek(pid_t thread, uint64_t address, void *into, size_t bytes) {
   struct iovec local = {into, bytes}, remote = {(void *)address, bytes};
   return process_vm_readv(thread, &local, 1, &remote, 1, 0) == (ssize_t)bytes;
-}
-
-/* The first number in a line of a file in /proc that matches `format`; 0 if there is none. */
-static long long proc_number(pid_t thread, const char *file, const char *format) {
-  char line[256];
-  long long number = 0;
-  snprintf(line, sizeof line, "/proc/%d/%s", thread, file);
-  FILE *stream = fopen(line, "re");
-  if (!stream) return 0;
-  while (fgets(line, sizeof line, stream) && sscanf(line, format, &number) < 1) continue;
-  fclose(stream);
-  return number;
 }
 
 static int64_t clock_offset_ms(pid_t thread) {
@@ -142,13 +136,15 @@ static long long deliverable_signals(pid_t thread) {
   return pending & ~proc_number(thread, "status", "SigBlk: %llx");
 }
 
+static bool has_handler_to_run(pid_t thread) { return deliverable_signals(thread) & proc_number(thread, "status", "SigCgt: %llx"); }
+
 /* The task's preloaded library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
 static void note_short_transfer(pid_t thread, const Registers *r, bool is_new) {
   Table *table = (long)r->rax > 0 && r->rax < r->rdx ? map_table(thread) : NULL;
   if (!table) return;
   table->short_transfers += is_new;
   int32_t id = proc_number(thread, "status", "NSpid: %*d %lld"), *slot = table->signalled + id % SIGNALLED_SLOTS;
-  if (deliverable_signals(thread) & proc_number(thread, "status", "SigCgt: %llx")) *slot = id;
+  if (has_handler_to_run(thread)) *slot = id;
   else if (*slot == id) *slot = 0;
   unmap_table(table);
 }
@@ -157,7 +153,12 @@ void wait_continue(pid_t thread, bool has_restart_block) {
   Registers r;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (int)r.orig_rax < 0) return;
   int call = r.orig_rax;
-  if (call == SYS_write || call == SYS_sendto || (call == SYS_recvfrom && r.r10 & MSG_WAITALL)) note_short_transfer(thread, &r, true);
+  bool has_one_buffer = call == SYS_write || call == SYS_sendto || (call == SYS_recvfrom && r.r10 & MSG_WAITALL);
+  if (has_one_buffer) note_short_transfer(thread, &r, true);
+  if ((long)r.rax > 0 && (has_one_buffer ? r.rax < r.rdx : call == SYS_writev || call == SYS_sendmsg)) {
+    r.r11 = TRANSFER_TAG | call;
+    ptrace(PTRACE_SETREGS, thread, 0, &r);
+  }
   long code = -(long)r.rax;
   uint64_t now = ticks_of(thread), since = r.orig_rax >> CODE_SHIFT ? r.orig_rax >> TIME_SHIFT : now;
   if (code == EINTR || (code == ERESTART_RESTARTBLOCK && !has_restart_block)) {
@@ -179,7 +180,6 @@ void wait_admit_signals(pid_t thread) {
   Registers r;
   uint16_t instruction;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0) return;
-  /* A restored thread no longer shows which call it has made. */
   note_short_transfer(thread, &r, false);
   uint64_t tag = r.rax >> CODE_SHIFT;
   if (tag != TAG_NOHAND && tag != TAG_SYS) return;
@@ -191,6 +191,24 @@ void wait_admit_signals(pid_t thread) {
     r.rax = tag == TAG_NOHAND ? -ERESTARTNOHAND : -ERESTARTSYS;
     r.rip += SYSCALL_BYTES;
   }
+  ptrace(PTRACE_SETREGS, thread, 0, &r);
+}
+
+/* Whether the library made the call, or one of its wrappers will see the result. */
+static bool is_left_to_library(const AddressSpace *space, const Registers *r) {
+  const Region *library = find_region(space, LIBRARY_CODE);
+  if (library && r->rip >= library->start && r->rip < library->end) return true;
+  return r->r11 != SYS_writev && r->r11 != SYS_sendmsg && !bypasses_wrappers(space);
+}
+
+void wait_finish_transfer(pid_t thread) {
+  Registers r;
+  if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (r.r11 & ~CALL_MASK) != TRANSFER_TAG || r.rcx != r.rip) return;
+  r.r11 &= CALL_MASK;
+  AddressSpace space = read_address_space(thread);
+  uint64_t entry = is_left_to_library(&space, &r) ? 0 : library_entry(&space, TRANSFER_ENTRY);
+  free(space.regions);
+  if (entry && !has_handler_to_run(thread)) r.rip = entry, r.orig_rax = -1;
   ptrace(PTRACE_SETREGS, thread, 0, &r);
 }
 #endif

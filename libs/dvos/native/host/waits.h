@@ -13,3 +13,6 @@ void wait_continue(pid_t thread, bool has_restart_block);
 
 /* For a thread that CRIU has set up to repeat a call: a signal that has arrived since interrupts it, as it would have. */
 void wait_admit_signals(pid_t thread);
+
+/* After `wait_continue`, just before the thread runs on: makes it transfer the rest, if the stop has cut a transfer short. */
+void wait_finish_transfer(pid_t thread);

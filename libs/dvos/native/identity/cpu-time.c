@@ -10,10 +10,15 @@ enum { CLOCK_ID_SHIFT = 3, CLOCK_OF_THREAD = 4, CLOCK_KIND_MASK = 3, CLOCK_OF_US
 
 bool is_gone(int pid) { return KERNEL(kill, pid) == -ESRCH; }
 
-/* `id` is 0 for the caller. The check for a reused pid reads /proc, so each thread remembers its latest results. */
+/* `id` is 0 for the caller. */
+typedef const Row *RowFinder(int id, bool is_thread);
+
+static int own_id(bool is_thread) { return is_thread ? KERNEL(gettid, 0) : KERNEL(getpid, 0); }
+
+/* The check for a reused pid reads /proc, so each thread remembers its latest results. */
 static const Row *current_row(int id, bool is_thread) {
   PER_THREAD uint64_t confirmed[2];
-  if (id == 0) id = is_thread ? KERNEL(gettid, 0) : KERNEL(getpid, 0);
+  if (id == 0) id = own_id(is_thread);
   uint64_t key = (uint64_t)generation() << 32 | id;
   const Row *row = find_row(&table, id, is_thread);
   if (!row || (confirmed[is_thread] != key && is_reused(row))) return NULL;
@@ -21,15 +26,19 @@ static const Row *current_row(int id, bool is_thread) {
   return row;
 }
 
-static int64_t added_ns(clockid_t clock) {
+static bool counts_cpu(clockid_t clock) {
+  return clock < 0 ? (clock & CLOCK_KIND_MASK) != CLOCK_OF_DEVICE : clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID;
+}
+
+static int64_t added_ns(clockid_t clock, RowFinder *find) {
   bool is_thread = clock < 0 ? clock & CLOCK_OF_THREAD : clock == CLOCK_THREAD_CPUTIME_ID;
-  const Row *row = current_row(clock < 0 ? ~(clock >> CLOCK_ID_SHIFT) : 0, is_thread);
+  const Row *row = find(clock < 0 ? ~(clock >> CLOCK_ID_SHIFT) : 0, is_thread);
   if (!row) return 0;
   return clock < 0 && (clock & CLOCK_KIND_MASK) == CLOCK_OF_USER_TIME ? row->ticks[USER] * TICK_NS : row->cpu_ns;
 }
 
-static void correct_clock(clockid_t clock, struct timespec *time) {
-  int64_t ns = time->tv_sec * SECOND_NS + time->tv_nsec + added_ns(clock);
+static void correct_clock(clockid_t clock, struct timespec *time, RowFinder *find) {
+  int64_t ns = time->tv_sec * SECOND_NS + time->tv_nsec + added_ns(clock, find);
   *time = (struct timespec){ns / SECOND_NS, ns % SECOND_NS};
 }
 
@@ -38,13 +47,12 @@ static int ask_kernel(clockid_t clock, struct timespec *time) { return with_errn
 
 WRAPPER(int, clock_gettime, clockid_t clock, struct timespec *time) {
   __typeof__(&ask_kernel) next = NEXT(clock_gettime) ?: ask_kernel;
-  bool counts_cpu = clock < 0 ? (clock & CLOCK_KIND_MASK) != CLOCK_OF_DEVICE : clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID;
-  if (!counts_cpu) return next(clock, time);
-  return CORRECTED(next(clock, time), correct_clock(clock, time));
+  if (!counts_cpu(clock)) return next(clock, time);
+  return CORRECTED(next(clock, time), correct_clock(clock, time, current_row));
 }
 
 /* Without a version, since foreign-function interfaces look it up with dlsym. */
-WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID) / (SECOND_NS / CLOCKS_PER_SEC)); }
+WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID, current_row) / (SECOND_NS / CLOCKS_PER_SEC)); }
 
 static void add_ticks(struct timeval *time, int64_t ticks) {
   int64_t us = time->tv_sec * 1000000 + time->tv_usec + ticks * (TICK_NS / 1000);
@@ -59,12 +67,14 @@ static void correct_usage(struct rusage *usage, const Row *row, int kind) {
   if (kind == USER && usage->ru_maxrss < row->peak_kib) usage->ru_maxrss = row->peak_kib;
 }
 
-WRAPPER(int, getrusage, int who, struct rusage *usage) {
-  return CORRECTED(NEXT(getrusage)(who, usage), correct_usage(usage, current_row(0, who == RUSAGE_THREAD), who == RUSAGE_CHILDREN ? CHILDREN_USER : USER));
+static void correct_own_usage(int who, struct rusage *usage, RowFinder *find) {
+  correct_usage(usage, find(0, who == RUSAGE_THREAD), who == RUSAGE_CHILDREN ? CHILDREN_USER : USER);
 }
 
-static void correct_times(struct tms *times) {
-  const Row *row = times ? current_row(0, false) : NULL;
+WRAPPER(int, getrusage, int who, struct rusage *usage) { return CORRECTED(NEXT(getrusage)(who, usage), correct_own_usage(who, usage, current_row)); }
+
+static void correct_times(struct tms *times, RowFinder *find) {
+  const Row *row = times ? find(0, false) : NULL;
   if (!row) return;
   times->tms_utime += row->ticks[USER];
   times->tms_stime += row->ticks[SYSTEM];
@@ -72,10 +82,9 @@ static void correct_times(struct tms *times) {
   times->tms_cstime += added_ticks(&table, row, CHILDREN_SYSTEM, is_gone);
 }
 
-VERSIONED_WRAPPER(clock_t, times, struct tms *times) { return CORRECTED(NEXT(times)(times), (correct_times(times), result += table.elapsed_ticks)); }
+VERSIONED_WRAPPER(clock_t, times, struct tms *times) { return CORRECTED(NEXT(times)(times), (correct_times(times, current_row), result += table.elapsed_ticks)); }
 
-WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usage) {
-  pid_t child = NEXT(wait4)(wanted, status, options, usage);
+static pid_t with_corrected_usage(pid_t child, struct rusage *usage) {
   const Row *row = child > 0 && usage && generation() ? find_row(&table, child, false) : NULL;
   if (!row || row->parent != KERNEL(getpid, 0)) return child;
   correct_usage(usage, row, USER);
@@ -83,4 +92,25 @@ WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usa
   return child;
 }
 
+WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usage) {
+  return with_corrected_usage(NEXT(wait4)(wanted, status, options, usage), usage);
+}
+
 WRAPPER(pid_t, wait3, int *status, int options, struct rusage *usage) { return wrap_wait4(-1, status, options, usage); }
+
+/* The check for a reused pid needs more stack than entries.h allows. */
+static const Row *unconfirmed_row(int id, bool is_thread) { return find_row(&table, id ?: own_id(is_thread), is_thread); }
+
+static long corrected_result(int number, const long arguments[6], long result) {
+  if (result < 0) return result;
+  if (number == SYS_getrusage) correct_own_usage(arguments[0], (struct rusage *)arguments[1], unconfirmed_row);
+  if (number == SYS_clock_gettime && counts_cpu(arguments[0])) correct_clock(arguments[0], (struct timespec *)arguments[1], unconfirmed_row);
+  if (number != SYS_times) return result;
+  correct_times((struct tms *)arguments[0], unconfirmed_row);
+  return result + table.elapsed_ticks;
+}
+
+long call_with_earlier_time(int number, const long arguments[6]) {
+  if (number == SYS_wait4) return with_corrected_usage(call_kernel(number, arguments), (struct rusage *)arguments[3]);
+  return CORRECTED(call_kernel(number, arguments), result = corrected_result(number, arguments, result));
+}

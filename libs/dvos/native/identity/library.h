@@ -115,6 +115,12 @@ void correct_status(struct stat *status);
 
 /* cpu-time.c */
 bool is_gone(int pid);
+/* For CLOCK_ENTRY of entries.h. */
+long call_with_earlier_time(int number, const long arguments[6]);
+
+/* transfers.c */
+/* For TRANSFER_ENTRY of entries.h. Returns the call's whole result. */
+long finish_transfer(long done, const long arguments[6], long number);
 
 /* proc-stat.c */
 /* Whether the row's pid now belongs to a later process or thread. */

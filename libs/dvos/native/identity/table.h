@@ -104,14 +104,19 @@ static inline const ChangeTime *find_change_time(const Table *table, uint64_t re
 
 /*
  * What the kernel's counter of this kind lacks. When a child is reaped, the kernel credits its parent only with the time since the
- * restore, so the earlier time of each child that is gone is added too.
+ * restore, so the earlier time of each child that is gone is added too. It walks the tree without recursion, for the sake of entries.h.
  */
 static inline int64_t added_ticks(const Table *table, const Row *row, int kind, bool (*is_gone)(int pid)) {
   int64_t ticks = row->ticks[kind];
   if (kind < CHILDREN_USER) return ticks;
-  for (int at = row->first_child; at != NO_ROW; at = table->rows[at].next_sibling) {
+  for (int at = row->first_child; at != NO_ROW;) {
     const Row *child = table->rows + at;
-    if (is_gone(row_id(child))) ticks += child->ticks[kind - CHILDREN_USER] + added_ticks(table, child, kind, is_gone);
+    at = NO_ROW;
+    if (is_gone(row_id(child))) {
+      ticks += child->ticks[kind - CHILDREN_USER] + child->ticks[kind];
+      at = child->first_child;
+    }
+    for (; at == NO_ROW && child && child != row; child = find_row(table, child->parent, false)) at = child->next_sibling;
   }
   return ticks;
 }

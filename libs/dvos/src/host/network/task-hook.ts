@@ -19,6 +19,8 @@ const TASK_SYSCTLS = {
   'ipv4/tcp_retries2': 255,
   'ipv4/tcp_orphan_retries': 60,
   'ipv4/tcp_syn_retries': 60,
+  // CRIU cannot save an MPTCP socket, with which Go listens since 1.24. Programs then use TCP.
+  'mptcp/enabled': 0,
 };
 
 /** Reads the container's state from standard input. */

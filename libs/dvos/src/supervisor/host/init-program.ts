@@ -49,6 +49,8 @@ const IDENTITY_SOURCES = join(SOURCES, 'identity');
 const IDENTITY_FLAGS = [
   ...['-O2', '-shared', '-fPIC', '-fvisibility=hidden', '-fno-omit-frame-pointer'],
   ...['-nostdlib', '-ffreestanding', '-fno-stack-protector'],
+  // For native/identity/entries.h.
+  ...(process.arch === 'x64' ? ['-mgeneral-regs-only'] : []),
   '-Wl,-z,defs,-z,noseparate-code,-z,norelro,-Bsymbolic,--hash-style=both',
 ];
 const COMPILE_TIMEOUT_MS = 300_000;
@@ -77,6 +79,7 @@ export function initProgramFolder(): Promise<string> {
 /** @returns the folder with the programs and libraries of native/host */
 export function hostProgramFolder(): Promise<string> {
   const source = (name: string): string => join(SOURCES, 'host', name);
+  const waits = ['identity-table.c', 'injection.c', 'remote-call.c', 'stopped-task.c', 'waits.c'];
   return build('drvs-host', source(''), async (folder) => {
     await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
     await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
@@ -98,24 +101,19 @@ export function hostProgramFolder(): Promise<string> {
         'criu-ptrace.c',
         'criu-stream.c',
         'criu-terminals.c',
-        'identity-table.c',
-        'waits.c',
+        ...waits,
       ].map(source),
       '-ldl',
     ]);
-    await compile(join(folder, 'drvs-thaw'), [
-      '-static',
-      ...['thaw.c', 'identity-table.c', 'waits.c'].map(source),
-    ]);
+    await compile(join(folder, 'drvs-thaw'), ['-static', ...['thaw.c', ...waits].map(source)]);
     await compile(join(folder, 'drvs-plugin.so'), [
       '-shared',
       '-fPIC',
       // CRIU exports its own functions, which would take the place of ours with the same names.
       '-fvisibility=hidden',
-      ...['criu-plugin.c', 'kernel-facts.c', 'remote-call.c', 'restore-hold.c'].map(source),
+      ...['criu-plugin.c', 'clock-patches.c', 'kernel-facts.c', 'restore-hold.c'].map(source),
       ...['identity.c', 'identity-files.c', 'identity-libraries.c'].map(source),
-      ...['identity-table.c', 'identity-times.c'].map(source),
-      ...['stopped-task.c', 'terminals.c', 'waits.c'].map(source),
+      ...['identity-times.c', 'terminals.c', ...waits].map(source),
     ]);
   });
 }

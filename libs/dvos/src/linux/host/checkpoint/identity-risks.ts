@@ -22,6 +22,8 @@ const OWN_PROGRAM = /^\/\.drvs\/bin\/drvs-init$|^\/dev\/shm\/(#\d+|\.drvs-).* \(
  * shows without reading the program from a pool that may hang.
  */
 const GO_SIGNALS = 0xffff_fffc_0440_0000n;
+/** Only the loader maps the library's data. A static program gets its code alone, at a move (native/host/injection.c). */
+const LOADED_LIBRARY = new RegExp(` rw-p .* ${IDENTITY_LIBRARY}$`, 'm');
 const STANDARD_STREAM = /\/fd\/[012]$/;
 
 export interface IdentityChange {
@@ -71,7 +73,7 @@ async function describe(pid: number): Promise<TaskProcess[]> {
   ]);
   if (status === '' || maps === '' || OWN_PROGRAM.test(program)) return [];
   const isGo = (BigInt(`0x${fieldOf(status, 'SigCgt')}`) & GO_SIGNALS) === GO_SIGNALS;
-  const usesLibrary = maps.includes(` ${IDENTITY_LIBRARY}\n`) && !isGo;
+  const usesLibrary = LOADED_LIBRARY.test(maps) && !isGo;
   return [{ pid, name: fieldOf(status, 'Name'), parent: Number(fieldOf(status, 'PPid')), maps, usesLibrary }];
 }
 

@@ -1,0 +1,56 @@
+/*
+ * Leads a process into the identity library where its wrappers do not reach: in static programs and Go programs, and in calls that
+ * have no wrapper (../identity/entries.h). The caller is the tracer of a stopped thread. Only for x86-64.
+ */
+#pragma once
+#include "stopped-task.h"
+
+#include "../identity/entries.h"
+
+#include <stdint.h>
+
+#pragma GCC visibility push(hidden)
+
+enum { PAGE_BYTES = 4096, SYSCALL_BYTES = 2 };
+
+typedef struct {
+  uint64_t start, end;
+  enum {
+    OTHER_REGION,
+    /* The stack or the heap. */
+    GROWING_REGION,
+    PROGRAM_CODE,
+    VDSO_CODE,
+    LIBRARY_CODE,
+    /* Only the loader maps this part. */
+    LIBRARY_DATA,
+    /* A page from `map_stub_page`. */
+    STUB_PAGE,
+  } kind;
+} Region;
+
+typedef struct {
+  pid_t thread;
+  Region *regions;
+  size_t count;
+} AddressSpace;
+
+/* injection.c */
+
+/* The caller frees `regions`. */
+AddressSpace read_address_space(pid_t thread);
+/* The first one of this kind, or NULL. */
+const Region *find_region(const AddressSpace *space, unsigned kind);
+/* Whether the program's own system calls miss the library's wrappers. */
+bool bypasses_wrappers(const AddressSpace *space);
+/* The address of an entry, after mapping the library if necessary. 0 if that fails, or if the task's library has no entries. */
+uint64_t library_entry(const AddressSpace *space, int entry);
+/* Maps an executable page, which only a tracer can write, at a free address. Its contents are arbitrary. */
+bool map_stub_page(pid_t thread, uint64_t address);
+
+/* clock-patches.c */
+
+/* Makes a restored process that bypasses the wrappers read its CPU time through the library. All its threads are stopped. */
+void patch_clock_calls(pid_t process);
+
+#pragma GCC visibility pop

@@ -1,0 +1,51 @@
+// Listens, and blocks in one write, until the file `go` exists. Prints `same` if nothing shows that it was moved meanwhile.
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"time"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+func main() {
+	listener := must(net.Listen("tcp", "localhost:0"))
+	ends := make([]int, 2)
+	must(0, syscall.Pipe(ends))
+	go func() {
+		must(syscall.Write(ends[1], make([]byte, 1<<20)))
+		syscall.Close(ends[1])
+	}()
+	for cpuTime() < 200*time.Millisecond {
+	}
+	must(0, os.WriteFile("ready", nil, 0o600))
+	for before, isOver := cpuTime(), false; !isOver; time.Sleep(time.Millisecond) {
+		_, err := os.Stat("go")
+		now := cpuTime()
+		if now < before {
+			panic(now - before)
+		}
+		before, isOver = now, err == nil
+	}
+	must(net.Dial("tcp", listener.Addr().String()))
+	must(listener.Accept())
+	if bytes := len(must(io.ReadAll(os.NewFile(uintptr(ends[0]), "pipe")))); bytes != 1<<20 {
+		panic(bytes)
+	}
+	fmt.Println("same")
+}
