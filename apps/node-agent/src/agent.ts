@@ -184,6 +184,7 @@ export class Agent {
     // It reports its own failures, and a trial that hangs must not hold up the rest.
     void this.parts.drivers.prove();
     await this.parts.supervisor.measureDisk();
+    await this.parts.nvidiaNodes.createMissing();
     this.#refreshInventory();
     await this.parts.imageJobs.sweep(() => this.parts.supervisor.images());
     await this.parts.environmentJobs.sweep();

@@ -23,6 +23,7 @@ import type { AgentConfig } from './config.js';
 import type { DataFolder } from './data-folder.js';
 import { findGpus } from './inventory/cdi.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
+import { NvidiaNodes } from './inventory/nvidia-nodes.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
 import type { Log } from './log.js';
@@ -81,6 +82,10 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
   ];
   const hierarchies = new Hierarchies(cgroups.tree);
   const networkKey = new NodeKey(join(data.path, 'wireguard.key'));
+  const nvidiaNodes = new NvidiaNodes(config.cdiFolders, (err) =>
+    log.warn({ err }, 'NVIDIA device nodes not created'),
+  );
+  await nvidiaNodes.createMissing();
   const drivers = new Drivers({
     networkKey,
     scope,
@@ -145,6 +150,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     privateFolders,
     networkKey,
     drivers,
+    nvidiaNodes,
     imageJobs,
     environmentJobs: new EnvironmentJobs(join(data.path, 'environment-work'), pool, hierarchies),
     membership,

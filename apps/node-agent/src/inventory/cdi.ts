@@ -1,6 +1,6 @@
 /** Reads the files of the Container Device Interface that GPU vendors' tools write. Their hooks are never run. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { Device } from '@drvs/contracts';
 import { CDI_PREFIX, type Gpu, type GpuFindings, listNames } from '@drvs/dvos/host';
 import { parse } from 'yaml';
@@ -12,6 +12,8 @@ const MAX_FILE_BYTES = 1_048_576;
 const MAX_GPUS = 256;
 const MAX_NOTES = 5;
 const MAX_CAUSE_CHARACTERS = 300;
+const NVIDIA_REMEDY =
+  'Run `nvidia-smi -L` and `nvidia-ctk system create-device-nodes --control-devices --load-kernel-modules` as root';
 const NVIDIA_HOOK = /^nvidia-(ctk|cdi-hook)$/;
 /** The first three are carried out from their arguments. Programs work without the others. */
 const KNOWN_HOOKS = [
@@ -24,6 +26,12 @@ const KNOWN_HOOKS = [
 ];
 /** The pipes of NVIDIA's MPS daemon are left out. CUDA works without them. */
 const MPS_FOLDER = /^\/tmp\/nvidia-mps(\/|$)/;
+/** NVIDIA's nodes for displays and profilers. CUDA works without them. */
+const OPTIONAL_NVIDIA_NODE = /^\/dev\/(nvidia-modeset$|nvidia-uvm-tools$|dri\/)/;
+/** These exist only while their daemon runs. */
+const DAEMON_SOCKET = /\/nvidia-(persistenced|fabricmanager)\/socket$/;
+/** Those of a Tegra board, whose driver has no nvidia-uvm. */
+const TEGRA_NODE = /^\/dev\/(nvgpu|nvhost|nvmap)/;
 const PCI_VENDORS = { 'nvidia.com': '10de', 'amd.com': '1002', 'intel.com': '8086' };
 
 const Text = z.string().regex(/^\P{Cc}+$/u, 'must be one line of text');
@@ -61,12 +69,22 @@ const Spec = z.object({
   devices: z.array(z.object({ name: z.string().regex(/^[\w.:-]{1,100}$/), containerEdits: z.unknown() })),
 });
 
+class MissingNode extends Error {
+  readonly isNvidias: boolean;
+
+  constructor(hostPath: string) {
+    super(`${hostPath} does not exist`);
+    this.isNvidias = basename(hostPath).startsWith('nvidia');
+  }
+}
+
 /** By path. The inventory is taken often, and YAML is slow to parse. */
 const parsed = new Map<string, { text: string; value: unknown }>();
 
 export function findGpus(folders: readonly string[] = DEFAULT_FOLDERS): GpuFindings {
   const byKey = new Map<string, Gpu>();
-  const notes: string[] = [];
+  const notes = new Set<string>();
+  let lacksNvidiaNodes: true | undefined;
   const paths = folders.flatMap((folder) =>
     listNames(folder)
       .filter((name) => /\.(json|yaml)$/.test(name))
@@ -74,12 +92,22 @@ export function findGpus(folders: readonly string[] = DEFAULT_FOLDERS): GpuFindi
   );
   for (const path of paths) {
     try {
-      for (const gpu of gpusIn(path)) byKey.set(gpu.key, gpu);
+      for (const gpu of gpusIn(path)) {
+        if (!(gpu instanceof MissingNode)) {
+          byKey.set(gpu.key, gpu);
+          continue;
+        }
+        if (gpu.isNvidias) lacksNvidiaNodes = true;
+        const remedy = gpu.isNvidias ? NVIDIA_REMEDY : 'Load its driver';
+        notes.add(
+          `A GPU of the CDI file ${path} is not used: ${causeOf(gpu)}. ${remedy}. If the card is gone, generate the file again.`,
+        );
+      }
     } catch (error) {
-      notes.push(`The CDI file ${path} is not used: ${causeOf(error)}. Generate it again, or edit it.`);
+      notes.add(`The CDI file ${path} is not used: ${causeOf(error)}. Generate it again, or edit it.`);
     }
   }
-  return { gpus: distinct([...byKey.values()]), notes: notes.slice(0, MAX_NOTES) };
+  return { gpus: distinct([...byKey.values()]), notes: [...notes].slice(0, MAX_NOTES), lacksNvidiaNodes };
 }
 
 /** A vendor's cards are then listed as plain PCI devices, so that none is allocated under two names. */
@@ -117,7 +145,7 @@ function read(path: string): unknown {
   return parsed.get(path)!.value;
 }
 
-function gpusIn(path: string): Gpu[] {
+function gpusIn(path: string): (Gpu | MissingNode)[] {
   const { kind, containerEdits, devices } = Spec.parse(read(path));
   if (!kind.endsWith('/gpu')) return [];
   const common = Edits.parse(containerEdits ?? {});
@@ -126,22 +154,26 @@ function gpusIn(path: string): Gpu[] {
   );
 }
 
-function gpuOf(key: string, common: Edits, own: Edits): Gpu {
-  const nodes = [common, own].flatMap((edits) =>
-    edits.deviceNodes.map(({ path, hostPath = path }) => ({ path, hostPath, isShared: edits === common })),
+function gpuOf(key: string, common: Edits, own: Edits): Gpu | MissingNode {
+  const mounts = [...common.mounts, ...own.mounts].filter(
+    ({ hostPath }) => !DAEMON_SOCKET.test(hostPath) || existsSync(hostPath),
   );
-  const mounts = [...common.mounts, ...own.mounts];
-  for (const { hostPath } of [...nodes, ...mounts])
-    if (!existsSync(hostPath)) throw new Error(`${hostPath} does not exist`);
-  for (const { hostPath } of nodes)
-    if (!statSync(hostPath).isCharacterDevice()) throw new Error(`${hostPath} is not a character device`);
+  for (const { hostPath } of mounts) if (!existsSync(hostPath)) throw new Error(`${hostPath} does not exist`);
   if (own.deviceNodes.length === 0) throw new Error(`${key} has no device node`);
   const words = [...common.hooks, ...own.hooks]
     .flatMap(argumentsOf)
     .flatMap((word) => (word.startsWith('--') ? word.split(/=(.*)/s, 2) : word));
   const valuesOf = (option: string): string[] => words.filter((_, at) => words[at - 1] === option);
-  const links = valuesOf('--link')
-    .map((pair) => pair.split('::'))
+  const allLinks = valuesOf('--link').map((pair) => pair.split('::'));
+  const listed = [common, own].flatMap((edits) =>
+    edits.deviceNodes.map(({ path, hostPath = path }) => ({ path, hostPath, isShared: edits === common })),
+  );
+  const nodes = key.startsWith(`${CDI_PREFIX}nvidia.com/`) ? presentNvidiaNodes(listed, allLinks) : listed;
+  for (const { hostPath } of nodes) {
+    if (!existsSync(hostPath)) return new MissingNode(hostPath);
+    if (!statSync(hostPath).isCharacterDevice()) throw new Error(`${hostPath} is not a character device`);
+  }
+  const links = allLinks
     .filter(([, path]) => !path?.startsWith('/dev/'))
     .map(([target, path]) => ({ target: Text.parse(target), path: InTask.parse(path) }));
   const libraryFolders = valuesOf('--folder').map((folder) => Path.parse(folder));
@@ -155,6 +187,27 @@ function gpuOf(key: string, common: Edits, own: Edits): Gpu {
     ...(driverVersion && { driverVersion }),
     environment: [...common.env, ...own.env],
   };
+}
+
+/**
+ * NVIDIA's tool lists the nodes that exist when it runs, so a file may lack one that CUDA needs, or be older than the last boot.
+ * @param links of the file's hooks, as target and path. Those in /dev/dri/by-path name the card by its PCI address.
+ */
+function presentNvidiaNodes(listed: Gpu['nodes'], links: readonly string[][]): Gpu['nodes'] {
+  const nodes = listed.map((node) => {
+    const [, link] =
+      links.find(
+        ([target, path]) => path?.startsWith('/dev/dri/by-path/') && target === `../${basename(node.path)}`,
+      ) ?? [];
+    const byAddress = join(dirname(node.hostPath), 'by-path');
+    return link && existsSync(byAddress) ? { ...node, hostPath: join(byAddress, basename(link)) } : node;
+  });
+  const control = nodes.find(({ hostPath }) => basename(hostPath) === 'nvidiactl');
+  if (control && !nodes.some(({ path }) => path === '/dev/nvidia-uvm' || TEGRA_NODE.test(path))) {
+    for (const name of ['nvidia-uvm', 'nvidia-uvm-tools'])
+      nodes.push({ path: `/dev/${name}`, hostPath: join(dirname(control.hostPath), name), isShared: true });
+  }
+  return nodes.filter(({ path, hostPath }) => !OPTIONAL_NVIDIA_NODE.test(path) || existsSync(hostPath));
 }
 
 function argumentsOf({ path, args }: Edits['hooks'][number]): string[] {

@@ -17,4 +17,6 @@ export interface GpuFindings {
   readonly gpus: Gpu[];
   /** Why files or devices cannot be used. */
   readonly notes: string[];
+  /** Whether a device node is missing that NVIDIA's tools create. */
+  readonly lacksNvidiaNodes?: true;
 }

@@ -24,6 +24,7 @@ export { hostPressure } from './pressure.js';
 export { detectPrivileges, giveUpPrivileges, type Privileges, userFor } from './privileges.js';
 export { bootId, isAlive, type ProcessIdentity, readStat, signal } from './processes.js';
 export { diagnosePrograms, refreshPrograms, type VersionedProgram } from './program-versions.js';
+export { execute } from './programs.js';
 export { hostsOfWritableFolders, requireSiteFolder } from './site-folders.js';
 export { hasSoftDirty } from './soft-dirty.js';
 export { listNames, readText } from './sysfs.js';

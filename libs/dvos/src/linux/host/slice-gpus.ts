@@ -4,12 +4,22 @@
  */
 
 import { hash } from 'node:crypto';
-import { chownSync, existsSync, lstatSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import {
+  chownSync,
+  existsSync,
+  linkSync,
+  lstatSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
 import { type Gpu, type GpuFindings } from '../../host/gpu.js';
 import { listNames } from '../../host/sysfs.js';
 import { gpuKeysOf } from '../../supervisor/gpu-keys.js';
+import { suitsDriver } from './cuda-compat.js';
 import type { Bind } from './oci-spec.js';
 import { makePublicFolder, writeReadable } from './public-files.js';
 import { createNode } from './slice-devices.js';
@@ -19,6 +29,9 @@ const MAX_LINKS = 40;
 /** Links to the driver's libraries alone. Their own folder usually has the system's libraries too, which would outrank a program's. */
 const DRIVER_LIBRARIES = '/.drvs/gpu';
 const CUDA_COMPAT = '/usr/local/cuda/compat';
+
+/** Where NVIDIA's CDI files put the settings of X11, EGL and OptiX, wherever the host has them. */
+const SETTINGS_FOLDER = '/usr/share/';
 
 const kindOf = (key: string): string => key.split('=')[0]!;
 
@@ -37,7 +50,10 @@ export function attachedGpus(
   });
 }
 
-/** @param folder on a file system that allows device nodes */
+/**
+ * The MIG instances of a card have nodes in common. Those are hard links of one node, which stays open until the last is revoked.
+ * @param folder on a file system that allows device nodes
+ */
 export async function gpuNodes(folder: string, gpus: readonly Gpu[], uid: number): Promise<Bind[]> {
   const binds = new Map<string, Bind>();
   for (const { key, nodes } of gpus) {
@@ -46,7 +62,11 @@ export async function gpuNodes(folder: string, gpus: readonly Gpu[], uid: number
       const name = `${statSync(hostPath).rdev}${encodeURIComponent(path)}`;
       const source = join(folder, encodeURIComponent(isShared ? kindOf(key) : key), name);
       makePublicFolder(dirname(source));
-      if (!existsSync(source)) await createNode(source, hostPath, uid);
+      const existing = listNames(folder)
+        .map((owner) => join(folder, owner, name))
+        .find((each) => existsSync(each));
+      if (existing === undefined) await createNode(source, hostPath, uid);
+      else if (!existsSync(source)) linkSync(existing, source);
       binds.set(path, { source, destination: path, isWritable: true, hasDevices: true });
     }
   }
@@ -61,7 +81,9 @@ export function revokeGpus(
 ): void {
   const kept = gpuKeysOf(spec).flatMap((key) => [key, kindOf(key)].map(encodeURIComponent));
   for (const owner of listNames(folder).filter((name) => !kept.includes(name))) {
-    const names = listNames(join(folder, owner));
+    const names = listNames(join(folder, owner)).filter(
+      (name) => statSync(join(folder, owner, name)).nlink === 1,
+    );
     for (const name of names) chownSync(join(folder, owner, name), 0, 0);
     killHolders(names.map((name) => decodeURIComponent(name.replace(/^\d+/, ''))));
     rmSync(join(folder, owner), { recursive: true });
@@ -92,10 +114,17 @@ export function gpuFiles(
   const binds = new Map<string, Bind>();
   for (const { key, mounts, links, libraryFolders } of gpus) {
     for (const { hostPath: source, containerPath } of mounts) {
-      const destination = create(
-        containerPath,
-        statSync(source).isDirectory() ? makePublicFolder : (path) => writeReadable(path, ''),
-      );
+      const mountPoint = (path: string): string =>
+        create(
+          path,
+          statSync(source).isDirectory() ? makePublicFolder : (inLayer) => writeReadable(inLayer, ''),
+        );
+      const destination = mountPoint(containerPath);
+      // The host's programs find such a setting where the host has it, and tasks see only part of its /etc.
+      if (isOfHost(destination) && destination.startsWith(SETTINGS_FOLDER) && !existsSync(destination)) {
+        if (source.startsWith('/etc/')) binds.set(source, { source, destination: mountPoint(source) });
+        continue;
+      }
       if (isOfHost(destination) && !existsSync(destination))
         throw unusable(key, `the host image has no ${destination} to mount ${source} on`);
       if (!isOfHost(destination) || source !== containerPath) binds.set(destination, { source, destination });
@@ -119,12 +148,16 @@ export function gpuFiles(
   return { layer, binds: [...binds.values()], environment };
 }
 
-/** The image's forward-compatibility libraries, if they are of a later driver than the node's. */
+/** The image's forward-compatibility libraries, if they are of a later driver than the node's and support that. */
 function newerCudaOf(image: string, gpus: readonly Gpu[]): string[] {
-  const driver = Number.parseInt(gpus.find(({ driverVersion }) => driverVersion)?.driverVersion ?? '', 10);
-  if (Number.isNaN(driver)) return [];
-  const names = listNames(join(image, resolveIn([image], CUDA_COMPAT)));
-  return names.some((name) => Number(/^libcuda\.so\.(\d+)\./.exec(name)?.[1]) > driver) ? [CUDA_COMPAT] : [];
+  const driver = gpus.find(({ driverVersion }) => driverVersion)?.driverVersion;
+  if (driver === undefined) return [];
+  const inImage = (name: string): string => join(image, resolveIn([image], join(CUDA_COMPAT, name)));
+  const isSuitable = (name: string): boolean => {
+    const version = /^libcuda\.so\.(\d+\..*)/.exec(name)?.[1];
+    return version !== undefined && suitsDriver(inImage(name), version, driver);
+  };
+  return listNames(inImage('.')).some(isSuitable) ? [CUDA_COMPAT] : [];
 }
 
 /** Those that ldconfig has made for a library on the host, such as `libcuda.so.1`. */
