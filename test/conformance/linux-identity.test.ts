@@ -110,7 +110,8 @@ describeAsRoot('the identity of a linux task', () => {
         execFileSync('go', ['build', '-o', inHome('listener'), join(GUESTS, 'listener.go')], {
           env: { ...process.env, CGO_ENABLED: '0' },
         });
-        expect(await outputAfterPauses(['../../listener'])).toBe('same\n');
+        // Go's own signal for preemption can end the write early on a busy host.
+        expect(await outputAfterPauses(['GODEBUG=asyncpreemptoff=1 ../../listener'])).toBe('same\n');
       },
       SLOW_MS,
     );
