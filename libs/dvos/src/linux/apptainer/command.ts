@@ -18,7 +18,9 @@ const FATAL = 255;
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** They name files of the caller's image. */
 const NOT_PASSED = /^(LD_LIBRARY_PATH|LD_PRELOAD|BASH_ENV|BASH_FUNC_.*|(APPTAINER|SINGULARITY)(ENV)?_.*)$/;
-const KEPT_WHEN_CLEAN = /^(HOME|TERM|LANG|USER|LOGNAME|(https?|no|all|ftp)_proxy)$/i;
+/** Without the last ones, programs would size themselves for the whole node. */
+const KEPT_WHEN_CLEAN =
+  /^(HOME|TERM|LANG|USER|LOGNAME|(https?|no|all|ftp)_proxy|DRVS_SHARE|(OMP|RAYON)_NUM_THREADS|GOMAXPROCS)$/i;
 const MAX_TITLE_CHARACTERS = 1_024;
 
 const reader = new OptionReader(
