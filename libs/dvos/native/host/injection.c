@@ -71,15 +71,17 @@ uint64_t library_entry(const AddressSpace *space, int entry) {
   char path[64], magic[sizeof ENTRIES_MAGIC];
   Elf64_Ehdr header;
   Elf64_Phdr code;
-  snprintf(path, sizeof path, "/proc/%d/root" IDENTITY_LIBRARY, space->thread);
+  /* A process in a container may have loaded another build than the task's, whose entries lie elsewhere. */
+  const Region *mapped = find_region(space, LIBRARY_CODE);
+  uint64_t base = mapped ? mapped->start : 0;
+  snprintf(path, sizeof path, "/proc/%d/%s", space->thread, mapped ? "mem" : "root" IDENTITY_LIBRARY);
   int library = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   if (library < 0) return 0;
-  bool has_entries = pread(library, &header, sizeof header, 0) == sizeof header && pread(library, &code, sizeof code, header.e_phoff) == sizeof code &&
-                     pread(library, magic, sizeof magic, header.e_entry) == sizeof magic && memcmp(magic, ENTRIES_MAGIC, sizeof magic) == 0;
+  bool has_entries = pread(library, &header, sizeof header, base) == sizeof header && pread(library, &code, sizeof code, base + header.e_phoff) == sizeof code &&
+                     pread(library, magic, sizeof magic, base + header.e_entry) == sizeof magic && memcmp(magic, ENTRIES_MAGIC, sizeof magic) == 0;
   close(library);
   if (!has_entries) return 0;
-  const Region *mapped = find_region(space, LIBRARY_CODE);
-  uint64_t base = mapped ? mapped->start : map_library(space->thread, 0, code.p_filesz, 0);
+  if (!mapped) base = map_library(space->thread, 0, code.p_filesz, 0);
   return base ? base + header.e_entry + entry : 0;
 }
 
