@@ -70,7 +70,7 @@ async function compareContainers() {
   const second =
     'set -e; apptainer -s exec -u tool.sif true; began=$(now); apptainer -s exec -u tool.sif true; echo $(($(now) - began))';
   await compare(
-    { name: 'a second `apptainer exec` of a small image', peer: 'Apptainer', wanted: { most: 2 } },
+    { name: 'a second `apptainer exec` of a small image', peer: 'Apptainer', wanted: { most: 0.8 } },
     () => run('shared', second),
     () => Number(sh(second)),
   );

@@ -105,7 +105,7 @@ describeWith(
       expect(await outputOf('ana', id)).toBe('ready\n');
       const [{ node }] = await tasks();
       await drvs(`node drain ${node}`);
-      expect((await tasks()).map((task) => task.node === node)).toEqual([false, false]);
+      expect((await tasks()).map((task) => task.node === node)).toEqual([false]);
       await as('ana', 'PUT', 'drvms/lab/files/content?path=/home/ana/go', 'now', 'application/octet-stream');
       expect(await resultOf('ana', id)).toBe('ready\nkept\n500500\n');
       expect(

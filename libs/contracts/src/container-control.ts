@@ -241,6 +241,7 @@ export const ProcessRow = z.object({
   account: z.string().optional().describe('The personal account that it runs as'),
   job: z.int().optional().describe('The number of the job that it belongs to'),
   reservedBytes: z.number().optional().describe('The memory that its job holds for it'),
+  // Only a primary of release 0.5.0 reports it.
   movesWith: z
     .int()
     .optional()

@@ -1,7 +1,7 @@
 /** The requests with which a `linux` supervisor has its agent save and restore a task. */
 
 import { z } from 'zod';
-import { TaskContainer, TaskIdentity } from './linux.js';
+import { ContainerImage, MAX_TASK_IMAGES, TaskIdentity } from './linux.js';
 import { CpuProfile } from './linux-cpu.js';
 import { TaskAccount } from './people.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
@@ -30,7 +30,9 @@ export const TaskProfile = CpuProfile.extend({
   /** Of the DRVM's checkpoint key, which is kept in the pool. */
   pool: Sha256,
   image: z.string().max(100),
-  container: TaskContainer.pick({ kind: true, digest: true }).optional(),
+  container: ContainerImage.optional(),
+  /** Those of the containers that it runs. */
+  containers: z.array(ContainerImage).max(MAX_TASK_IMAGES).optional(),
   /** With the `host` image, the files of `/usr` that it has mapped or open. */
   files: z
     .array(z.object({ path: z.string().max(4096), sha256: Sha256, bytes: Bytes.optional() }))

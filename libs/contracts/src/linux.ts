@@ -99,10 +99,22 @@ export type Reservation = z.infer<typeof Reservation>;
 export const MAX_CONTAINER_BINDS = 64;
 const ContainerPath = z.string().startsWith('/').max(4_096);
 
-/** The root of a task that `apptainer` has started. */
-export const TaskContainer = z.object({
-  kind: z.enum(['sif', 'image']),
-  digest: ImageDigest,
+/** Of the containers that one task runs at once. An image counts once for each set of bind destinations. */
+export const MAX_TASK_IMAGES = 64;
+
+export const ContainerImage = z.object({ kind: z.enum(['sif', 'image']), digest: ImageDigest });
+export type ContainerImage = z.infer<typeof ContainerImage>;
+
+export const ContainerBind = z.object({
+  source: ContainerPath,
+  destination: ContainerPath,
+  isFolder: z.boolean(),
+  isReadOnly: z.boolean(),
+});
+export type ContainerBind = z.infer<typeof ContainerBind>;
+
+/** The root of a task that `apptainer` has started, up to release 0.5.0. */
+export const TaskContainer = ContainerImage.extend({
   /** Each is a link at `destination`, so the task's files keep the paths that a move checks. */
   binds: z.array(z.object({ source: ContainerPath, destination: ContainerPath })).max(MAX_CONTAINER_BINDS),
   /** The task that ran the command. A reservation is that task's, and both share it. */
@@ -129,6 +141,8 @@ export const taskAddress = (slot: number): string => `198.18.${1 + (slot >> 8)}.
 
 export const TaskUsage = z.object({
   pid: Pid,
+  /** Those that its containers use, if it has run any. */
+  images: z.array(ImageDigest).optional(),
   isRunning: z.boolean(),
   cpuMs: z.number(),
   /** Anonymous and shared memory with `/tmp`: what a migration carries. */
@@ -258,8 +272,19 @@ export const LinuxServices = {
     params: z.object({ pid: Pid, path: ContainerPath, keep: z.array(ImageDigest).max(MAX_TASKS) }),
     result: z.object({ digest: ImageDigest }),
   },
-  /** Unpacks an image on this node, which can take minutes. */
-  'container.unpack': { params: TaskContainer.pick({ kind: true, digest: true }), result: Done },
+  /** Unpacks an image on this node, which can take minutes. Only a supervisor of release 0.5.0 asks for it. */
+  'container.unpack': { params: ContainerImage, result: Done },
+  /** Unpacks the image, and starts a container in the task, which waits for its command on the socket `name` (native/container.c). */
+  'container.enter': {
+    params: z.object({
+      pid: Pid,
+      name: z.string().regex(/^[\w-]{1,64}$/),
+      image: ContainerImage,
+      binds: z.array(ContainerBind).max(MAX_CONTAINER_BINDS),
+    }),
+    /** The images that the task has mounted, and the value of LD_PRELOAD that the container needs. */
+    result: z.object({ images: z.array(ImageDigest), preload: z.string().optional() }),
+  },
   'home.rename': { params: z.object({ from: AccountName, to: AccountName }), result: Done },
   /** With personal accounts, whose files the supervisor cannot read. */
   'home.measure': { params: z.object({}), result: HomeMeasurement },

@@ -14,9 +14,6 @@ typedef struct {
 
 static Connection connections[CALLER_CONTROL + 1];
 static bool exists, is_closed, is_ending;
-/* The command's input, while it has not read the byte that was offered. */
-static int offered_fd = -1;
-enum { PIPE_BYTES = 65536 };
 
 static void append_greeting(Buffer *buffer, const Command *command, uint8_t number) {
   buffer_append(buffer, command->caller_token, strlen(command->caller_token));
@@ -93,30 +90,16 @@ static void read_control(void *unused) {
   (void)unused;
   static struct winsize size;
   static size_t size_left;
-  static bool is_offer;
   uint8_t byte;
   ssize_t count = read(connections[CALLER_CONTROL].fd, &byte, 1);
   if (is_closed || is_transient(count)) return;
   if (count <= 0) command_hang_up();
-  else if (is_offer) {
-    is_offer = false;
-    offered_fd = streams_offer_input(byte);
-  } else if (size_left > 0) {
+  else if (size_left > 0) {
     ((uint8_t *)&size)[sizeof size - size_left] = byte;
     if (--size_left == 0) streams_resize(size.ws_row, size.ws_col);
   } else if (byte == CONTROL_RESIZE) size_left = sizeof size;
-  else if (byte == CONTROL_OFFER) is_offer = true;
   else if (byte == CONTROL_CLOSE + STDOUT || byte == CONTROL_CLOSE + STDERR) finish_output(byte - CONTROL_CLOSE);
   else command_signal(byte);
-}
-
-static void accept_offer(void *unused) {
-  (void)unused;
-  int unread = 1;
-  ioctl(offered_fd, FIONREAD, &unread);
-  fcntl(offered_fd, F_SETPIPE_SZ, PIPE_BYTES);
-  offered_fd = -1;
-  if (unread == 0) buffer_append(&connections[CALLER_CONTROL].outgoing, &(uint8_t){CONTROL_OFFER}, 1);
 }
 
 void caller_watch(void) {
@@ -130,7 +113,6 @@ void caller_watch(void) {
     if (connection->outgoing.length > 0) loop_watch(connection->fd, POLLOUT, write_connection, connection);
     else if (is_ending && (number == STDOUT || number == STDERR)) shutdown(connection->fd, SHUT_WR);
   }
-  if (offered_fd >= 0 && streams_want_input()) loop_watch(offered_fd, POLLOUT, accept_offer, NULL);
   if (streams_want_input()) loop_watch(connections[STDIN].fd, POLLIN, read_input, NULL);
   loop_watch(connections[CALLER_CONTROL].fd, POLLIN, read_control, NULL);
 }

@@ -47,8 +47,6 @@ bool streams_open(const Command *command, int child_fds[STREAMS]);
 void streams_watch(void);
 void streams_add_input(const uint8_t *bytes, size_t length);
 void streams_end_input(void);
-/* Gives the command one byte. Returns a descriptor that is writable again when it has read that, or -1. */
-int streams_offer_input(uint8_t byte);
 bool streams_want_input(void);
 uint64_t streams_input_offset(void);
 void streams_add_credit(int stream, int64_t bytes);

@@ -36,12 +36,10 @@ const char *ranks_watch(void);
 /* step-server.c */
 _Noreturn void step_server_main(void);
 
-/* tmp-exchange.c. The first starts a child that serves these paths. The second returns only in the child that runs the command. */
-void tmp_lend(char **paths, size_t count);
-void tmp_borrow(char **paths, size_t count);
+/* container.c. It returns only if no monitor listens on that name. */
+void container_run(const char *name, char **arguments);
 
 /* on.c */
 _Noreturn void on_job_host(const char *host, bool wants_console, char **arguments);
-_Noreturn void on_container(const char *description, char **arguments);
 _Noreturn void die_of(int number);
 uint32_t count_of(char **list);

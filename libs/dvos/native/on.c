@@ -35,12 +35,6 @@ static Pump pumps[CALLER_CONNECTIONS];
 static Request request;
 static int last_signal;
 static bool is_ssh_step, is_console;
-static const char *request_name;
-/*
- * A container must leave alone the input that it does not read, as in `while read name; do apptainer ...; done <list`. So it
- * is first offered one byte that stays unread here.
- */
-static enum { INPUT_FORWARDED, INPUT_UNSEEN, INPUT_OFFERED } input_state;
 
 static void send_control(uint8_t byte) { buffer_append(&pumps[CALLER_CONTROL].bytes, &byte, 1); }
 
@@ -56,37 +50,6 @@ static void read_pump(void *context) {
   Pump *pump = context;
   ssize_t count = buffer_read(&pump->bytes, pump->from);
   if (count <= 0 && !is_transient(count)) finish(pump);
-}
-
-/* Returns 1, or 0 at the end of the input, or -1 if it cannot be read without being taken. */
-static ssize_t peek(uint8_t *byte) {
-  int ends[2];
-  off_t offset = lseek(STDIN, 0, SEEK_CUR);
-  ssize_t count = offset >= 0 ? pread(STDIN, byte, 1, offset) : recv(STDIN, byte, 1, MSG_PEEK | MSG_DONTWAIT);
-  if (count >= 0 || pipe(ends) < 0) return count;
-  count = tee(STDIN, ends[1], 1, SPLICE_F_NONBLOCK);
-  if (count > 0) count = read(ends[0], byte, 1);
-  close(ends[0]);
-  close(ends[1]);
-  return count;
-}
-
-static void offer_input(void *unused) {
-  (void)unused;
-  uint8_t byte;
-  input_state = peek(&byte) == 1 ? INPUT_OFFERED : INPUT_FORWARDED;
-  if (input_state == INPUT_FORWARDED) return;
-  send_control(CONTROL_OFFER);
-  send_control(byte);
-}
-
-static void take_offered_input(void *unused) {
-  (void)unused;
-  uint8_t byte;
-  ssize_t count = read(connections[CALLER_CONTROL], &byte, 1);
-  if (is_transient(count)) return;
-  input_state = INPUT_FORWARDED;
-  if (count <= 0 || read(STDIN, &byte, 1) <= 0) finish(&pumps[STDIN]);
 }
 
 static void write_pump(void *context) {
@@ -233,7 +196,7 @@ static void encode_command(Buffer *body, char **arguments) {
 
 static void prepare_request(const char *node, uint16_t port, char **arguments, bool is_remote_shell) {
   char text[MAX_SHOWN_BYTES];
-  request_add(&request, request_name ?: is_remote_shell ? "on-ssh" : "on");
+  request_add(&request, is_remote_shell ? "on-ssh" : "on");
   request_add(&request, node);
   request_add(&request, token);
   snprintf(text, sizeof text, "%d", port);
@@ -249,9 +212,7 @@ static void prepare_request(const char *node, uint16_t port, char **arguments, b
 
 static void watch_pump(Pump *pump) {
   if (pump->is_done) return;
-  if (pump == &pumps[STDIN] && input_state == INPUT_UNSEEN) loop_watch(STDIN, POLLIN, offer_input, NULL);
-  else if (pump == &pumps[STDIN] && input_state == INPUT_OFFERED) loop_watch(connections[CALLER_CONTROL], POLLIN, take_offered_input, NULL);
-  else if (pump->bytes.length > 0) loop_watch(pump->to, POLLOUT, write_pump, pump);
+  if (pump->bytes.length > 0) loop_watch(pump->to, POLLOUT, write_pump, pump);
   else loop_watch(pump->from, POLLIN, read_pump, pump);
 }
 
@@ -304,12 +265,6 @@ void on_job_host(const char *host, bool wants_console, char **arguments) {
   unsetenv("DRVS_SSH_HOST");
   send_size();
   run(getenv("DRVS_JOB_KEY"), arguments, true, true);
-}
-
-void on_container(const char *description, char **arguments) {
-  request_name = "on-container";
-  if (!isatty(STDIN)) input_state = INPUT_UNSEEN;
-  run(description, arguments, false, true);
 }
 
 static const char USAGE[] = "usage: on [-n] NODE|any COMMAND [ARGUMENT...]\n"

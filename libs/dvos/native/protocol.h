@@ -40,7 +40,6 @@ enum { HAS_STDIN = 8, IS_CONSOLE = 16, IS_PIPED_CONSOLE = 32, IS_SSH_STEP = 64 }
  * A task that `on` started connects to it once for each standard stream, once for control and once for the command.
  * Each connection begins with the token and its own number. `on` sends single bytes for control: a signal's number,
  * or CONTROL_CLOSE plus an output stream that it has finished with. CONTROL_RESIZE is followed by a `struct winsize`.
- * CONTROL_OFFER is followed by the first byte of input, and the task responds with one byte when its program has read that.
  */
 enum { CALLER_CONTROL = STREAMS, CALLER_COMMAND, CALLER_CONNECTIONS };
-enum { TOKEN_BYTES = 32, CONTROL_CLOSE = 128, CONTROL_RESIZE = 192, CONTROL_OFFER = 193 };
+enum { TOKEN_BYTES = 32, CONTROL_CLOSE = 128, CONTROL_RESIZE = 192 };

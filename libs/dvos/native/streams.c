@@ -101,13 +101,6 @@ void streams_add_input(const uint8_t *bytes, size_t length) {
   else close_input();
 }
 
-int streams_offer_input(uint8_t byte) {
-  /* A pipe of one page is full with one byte. */
-  if (input_fd < 0 || fcntl(input_fd, F_SETPIPE_SZ, 1) < 0 || write(input_fd, &byte, 1) != 1) return -1;
-  input_offset++;
-  return input_fd;
-}
-
 void streams_end_input(void) { is_input_ended = true; }
 bool streams_want_input(void) { return input_fd >= 0 && input.length == 0 && !is_input_ended; }
 uint64_t streams_input_offset(void) { return input_offset; }

@@ -4,32 +4,22 @@ import { beforeAll, expect, jest, test } from '@jest/globals';
 import { labTest, labTestWith } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { busyboxSif, sifOf, withBusybox } from '../../support/sif.js';
-import { folder, run, SLOW_MS, stack } from '../interactive/site.js';
+import { folder, run, SLOW_MS } from '../interactive/site.js';
 import {
   drvs,
-  ended,
   eventuallyPrints,
   gate,
   move,
   open,
   outputOf,
   sh,
-  start,
   submit,
   taskOf,
-  until,
   untilJob,
   untilOutput,
 } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
-
-/** Of the job's task, and of its containers. */
-async function nodesOf(id) {
-  const { pid } = await taskOf(id);
-  const tasks = await stack.list('drvms/lab/processes');
-  return tasks.filter((task) => [task.pid, task.movesWith].includes(pid)).map(({ node }) => node);
-}
 
 export function containerTests() {
   beforeAll(async () => {
@@ -55,17 +45,38 @@ export function containerTests() {
     expect(await sh('ana', script)).toMatch(/^1\n2\n3\n4\n(\w{32} {2}-\n)\1(1\n2\n)$/);
   });
 
-  test("a container works on its caller's /tmp, and a SIF file is a program", async () => {
+  test("a container has its caller's /tmp, descriptors and localhost, and a SIF file is a program", async () => {
+    const inside = `cat /tmp/input /dev/shm/input $1; echo new >/tmp/result; rm /tmp/input; echo other >/tmp/input
+      echo fifth >&5; echo sent | nc 127.0.0.1 7001; exit 4`;
+    const script = `cat >inside <<'END'\n${inside}\nEND
+      echo old >/tmp/result; echo one >/tmp/input; ln /tmp/input /tmp/link; echo two >/dev/shm/input
+      busybox nc -l -p 7001 < <(sleep 600) >/tmp/received & until grep -q :1B59 /proc/net/tcp*; do sleep 0.05; done
+      apptainer exec one.sif sh inside <(echo three) 5>/tmp/fifth; echo $?; wait $!; cat /tmp/{result,link,fifth,received}
+      echo 'THREADS=4 # per job' >settings; apptainer exec --env-file settings one.sif sh -c 'echo "[$THREADS]"'
+      chmod +x one.sif; ./one.sif alone`;
+    expect(await sh('ana', script)).toBe('one\ntwo\nthree\n4\nnew\none\nfifth\nsent\n[4]\nruns alone\n');
+  });
+
+  test('a container gets its caller’s signals and limits, and no more rights', async () => {
+    const state =
+      "grep -E '^(Cap|NoNew|Seccomp|[UG]id|Groups|Cpus_allowed:)' /proc/self/status; cat /proc/self/cgroup; ulimit -n; ls /proc/self/fd";
+    const waits = `apptainer exec one.sif sh -c 'trap "echo caught" USR1; echo $$ >/tmp/pid; echo log >>/tmp/log; sleep 600 & wait; exec sleep 600'`;
+    const script = `ulimit -n 500; cat >state <<'END'\n${state}\nEND
+      diff <(bash state 62<&- 63<&-) <(apptainer exec one.sif sh state 62<&- 63<&-)
+      ${waits} >/tmp/out & until [ -s /tmp/log ]; do sleep 0.05; done; kill -USR1 $!; until [ -s /tmp/out ]; do sleep 0.05; done
+      disown; kill -KILL $!; while [ -e /proc/$(cat /tmp/pid) ]; do sleep 0.05; done; cat /tmp/log /tmp/out`;
+    expect(await sh('ana', script)).toBe('log\ncaught\n');
+    expect(await sh('beto', 'grep -c drvs-container /proc/mounts')).toBe('0\n');
+    const terminal = `ssh -qtt lab@drvs "apptainer exec one.sif sh -ic 'set -o | grep monitor >/dev/tty; exit 3'"`;
+    expect(await run(`${terminal} || echo $?`)).toMatch(/^monitor +on\r\n3\n$/m);
+  });
+
+  test('binds are mounts, of any file or folder of the task', async () => {
+    const binds = '-B input:/data:ro,input/table:/opt/table,/usr/share:/mnt/paths/item_0,input:/tmp';
     const inside =
-      'cat link; sort -T /tmp list >sorted; mv list moved; rm -r old; echo more >>log; ln -sf sorted link; exit 4';
-    const script = `cd $(mktemp -d); printf 'b\\na\\n' >list; ln -s list link; mkdir -p old/a; touch old/a/b; echo first >log; ln log same
-      apptainer exec -B $PWD ~/one.sif sh -c '${inside}'; echo $? *; cat link same
-      apptainer exec -B $PWD:/data --pwd /data ~/one.sif sh -c 'echo in >log; echo; until [ -e ~/changed ]; do sleep 0.1; done' |
-        { read line; echo out >log; touch ~/changed; }; cat log log.from-container
-      echo 'THREADS=4 # per job' >settings; apptainer exec --env-file settings ~/one.sif sh -c 'echo "[$THREADS]"'
-      cd; rm changed; chmod +x one.sif; ./one.sif alone`;
-    expect(await sh('ana', script)).toMatch(
-      /^b\na\n4 link log moved same sorted\na\nb\nfirst\nmore\n.*log was changed both in the container and outside.*\n.*\nout\nin\n\[4\]\nruns alone\n$/,
+      'realpath /data/table; touch /data/new; cat /opt/table; ls -d /mnt/paths/item_0/doc; touch /tmp/made';
+    expect(await sh('ana', `apptainer exec ${binds} one.sif sh -c '${inside}'; ls input`)).toBe(
+      '/data/table\ntouch: /data/new: Read-only file system\n42\n/mnt/paths/item_0/doc\nmade\ntable\n',
     );
   });
 
@@ -74,60 +85,60 @@ export function containerTests() {
       'exec --fakeroot one.sif true': '--fakeroot is not supported',
       'pull x': 'apptainer pull is not supported',
       'exec docker://debian true': 'docker:// is not supported',
-      'exec one.sif cat /dev/shm/x': 'does not share /dev/shm',
-      'exec -B .:/data:ro one.sif true': 'bind option ro',
+      'exec -B .:/data:z one.sif true': 'bind option z',
+      'exec -B /tmp:/home/ana/none one.sif true': 'cannot be bound at /home/ana/none',
       'exec -B none:/data one.sif true': 'does not exist',
-      'exec -B .:/etc/drvs one.sif true': 'nothing can be bound at /etc/drvs',
+      'exec -B .:/proc one.sif true': 'nothing can be bound at /proc',
+      'exec -B .:/home/ana/devices one.sif true': 'nothing can be bound at /dev',
       'exec none.sif true': 'No such file',
       'exec cut.sif true': 'damaged or incomplete',
       'exec zeroed.sif true': 'cannot be unpacked',
       'exec device.sif true': 'cannot be unpacked',
     };
     const prepare =
-      'head -c 9000 one.sif >cut.sif; cp one.sif zeroed.sif; dd if=/dev/zero of=zeroed.sif bs=1k seek=5 count=9 conv=notrunc status=none';
+      'ln -s /dev devices; head -c 9000 one.sif >cut.sif; cp one.sif zeroed.sif; dd if=/dev/zero of=zeroed.sif bs=1k seek=5 count=9 conv=notrunc status=none';
     const lines = Object.keys(refusals).map((words) => `apptainer ${words} || echo refused`);
     const outputs = (await sh('ana', [prepare, ...lines].join('\n'))).split('refused\n').slice(0, -1);
     expect(outputs).toEqual(Object.values(refusals).map((text) => expect.stringContaining(text)));
-    expect(await sh('ana', 'OMPI_COMM_WORLD_SIZE=2 apptainer exec one.sif true')).toContain(
-      'rank of an MPI launcher',
-    );
     expect(await sh('beto', 'ln -s ../ana/one.sif; apptainer exec one.sif true')).toContain(
       'Permission denied',
     );
   });
 
-  test('a job and its container move together, also after the file has changed', async () => {
-    const inside = `exec 3<"/opt/tool/version" 4>result; echo own >$TMPDIR/note; echo ready; ${gate('container')}; cat - $TMPDIR/note input <&3 >&4`;
+  test('a job moves with its containers and their binds, also after the file has changed', async () => {
+    const inside = `exec 3<"/opt/tool/version" 4>result 5>>/data/log 6<>/data/gone; rm /data/gone; echo own >$TMPDIR/note; echo ready
+      ${gate('container')}; cat - $TMPDIR/note input <&3 >&4; echo inner >&5; touch /fixed/new; exit 0`;
     const id = await submit(
       'ana',
       '--mem=100 --tmp=50M',
-      `cp one.sif job.sif; cd $(mktemp -d); echo given >input; apptainer exec -B $PWD ~/job.sif sh -c '${inside}'; cat result; apptainer exec ~/job.sif cat /opt/tool/version`,
+      `cp one.sif job.sif; mkdir bound; cd $(mktemp -d); echo given >input
+      apptainer exec ~/two.sif sh -c 'echo ready; ${gate('container')}' &
+      apptainer exec -B ~/bound:/data,$HOME/bound:/fixed:ro ~/job.sif sh -c '${inside}'; wait
+      cat result ~/bound/*; apptainer exec ~/job.sif cat /opt/tool/version`,
     );
-    await untilOutput('ana', id, /ready/);
-    await sh('ana', 'cp two.sif job.sif');
-    const tasks = (await stack.list('drvms/lab/processes')).filter(
-      ({ job, command }) => job === id || command.startsWith('apptainer'),
-    );
-    expect(tasks).toHaveLength(2);
-    await Promise.all(tasks.map(move));
-    expect(await nodesOf(id)).toEqual(tasks.map(({ node }) => (node === 'node1' ? 'node2' : 'node1')));
+    await untilOutput('ana', id, /ready\nready/);
+    await move(await taskOf(id));
+    await sh('ana', 'cp two.sif job.sif; echo outer >>bound/log');
+    await move(await taskOf(id));
     await open('container');
     await untilJob(id, { state: 'COMPLETED' });
-    expect(await outputOf('ana', id)).toBe('ready\none\nown\ngiven\ntwo\n');
+    expect(await outputOf('ana', id)).toBe(
+      'ready\nready\ntouch: /fixed/new: Read-only file system\none\nown\ngiven\nouter\ninner\ntwo\n',
+    );
   });
 
-  labTest('a job returns to its container if that cannot follow', async () => {
-    const script = `mkfifo pipe; exec 3<>pipe; touch piped; ${gate('return')}`;
-    const neighbour = await start('ana', script);
-    const inside = `until [ -e piped ]; do sleep 0.1; done; exec 3<>pipe; echo ready; ${gate('return')}`;
-    const id = await submit('ana', '--mem=100', `apptainer exec one.sif sh -c '${inside}'`);
+  labTest('a job stays while its container has bound a file that was replaced', async () => {
+    const id = await submit(
+      'ana',
+      '--mem=100',
+      `echo old >setting; apptainer exec -B setting:/setting one.sif sh -c 'echo ready; ${gate('replaced')}; cat /setting'`,
+    );
     await untilOutput('ana', id, /ready/);
-    const task = await taskOf(id);
-    await expect(move(task)).rejects.toThrow(/stays with its container.*shares the FIFO/);
-    expect(await nodesOf(id)).toEqual([task.node, task.node]);
-    await open('return');
-    await ended(neighbour.pid);
+    await sh('ana', 'rm setting; echo new >setting');
+    await expect(move(await taskOf(id))).rejects.toThrow('bound at /setting was removed or replaced');
+    await open('replaced');
     await untilJob(id, { state: 'COMPLETED' });
+    expect(await outputOf('ana', id)).toBe('ready\nold\n');
   });
 
   testWith('identity-programs')("musl's posix_fallocate works in a pool without quotas", async () => {
@@ -151,24 +162,18 @@ export function containerTests() {
         'mkdir musl; cd musl; apptainer exec -e ../musl.sif same-file go',
       );
       await eventuallyPrints('ana', 'ls musl', /^ready\n$/);
-      await move(
-        (await stack.list('drvms/lab/processes')).find(({ command }) => command.startsWith('apptainer')),
-      );
+      await move(await taskOf(id));
       await sh('ana', 'touch musl/go');
       await untilJob(id, { state: 'COMPLETED' });
       expect(await outputOf('ana', id)).toBe('same\n');
     },
   );
 
-  test('the containers of a job share its memory, and end with it', async () => {
-    const hold = "apptainer exec one.sif sh -c 'dd if=/dev/zero bs=50M count=1 | sleep 600'";
+  test('the containers of a job share its memory', async () => {
+    const hold =
+      "apptainer exec one.sif sh -c 'mkfifo /tmp/$$; exec dd if=/dev/zero bs=50M count=1 1<>/tmp/$$'";
     const id = await submit('ana', '--mem=70', `${hold} & ${hold} & wait -n`);
     await untilJob(id, { state: 'OUT_OF_MEMORY' });
-    await until(
-      'no container is left',
-      async () =>
-        !(await stack.list('drvms/lab/processes')).some(({ command }) => command.startsWith('apptainer')),
-    );
   });
 
   labTest('one of the department’s images runs too', async () => {

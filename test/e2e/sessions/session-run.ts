@@ -20,8 +20,6 @@ export class SessionRun {
   failure: string | undefined;
   readonly #folder: string;
   #pause = 0;
-  /** The task that was started. With a container, `pid` is that one's. */
-  #caller: number | undefined;
   #client: ReturnType<typeof begin> | undefined;
   #clientEnding: { code: number; stdout: string } | undefined;
   #observed: Promise<string[]> | undefined;
@@ -98,7 +96,7 @@ export class SessionRun {
       await this.#until('the end of ssh', () => this.#clientEnding);
       return this.#clientEnding;
     }
-    const pid = this.#caller ?? this.pid;
+    const { pid } = this;
     const ending = await this.drvm.ending(pid, HANG_SECONDS);
     if (!ending) throw new Error('the task does not end');
     const stdout =
@@ -112,12 +110,9 @@ export class SessionRun {
     const started = () => this.#until('the start', () => this.#has('paused-0'));
     if (form === 'task') {
       const container = isPersonal ? ['apptainer', 'exec', `${top}/python.sif`] : [];
-      this.#caller = (
+      return (
         await startTask(stack, name, [...container, 'bash', '-c', line], { node: nodes[(number >> 2) % 2] })
       ).pid;
-      if (!isPersonal) return this.#caller;
-      await started();
-      return (await this.drvm.tasks()).find(({ ppid }) => ppid === this.#caller).pid;
     }
     if (form === 'job') {
       const script = `#!/bin/bash\n#SBATCH --mem=128M ${isPersonal ? '--tmp=100M' : ''} -o ${top}/${this.name}/job-output\n${line}\n`;

@@ -14,8 +14,26 @@ static off_t table_offset(int library) {
   return -1;
 }
 
+/* Holes are skipped, since they would take memory. */
+void copy_table(const char *from, const char *to) {
+  int target = open(to, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+  if (target < 0) return;
+  int source = open(from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+  off_t start = table_offset(source), end = start + sizeof(Table), target_start = table_offset(target);
+  char page[TABLE_ALIGNMENT];
+  for (off_t at = start; start >= 0 && target_start >= 0 && (at = lseek(source, at, SEEK_DATA)) >= 0 && at < end; at += sizeof page) {
+    ssize_t count = pread(source, page, end - at < TABLE_ALIGNMENT ? end - at : TABLE_ALIGNMENT, at);
+    if (count <= 0 || pwrite(target, page, count, target_start + at - start) != count) break;
+  }
+  close(source);
+  close(target);
+}
+
+static pid_t mapped_process;
+
 Table *map_table(pid_t process) {
   char path[64];
+  mapped_process = process;
   snprintf(path, sizeof path, "/proc/%d/root" IDENTITY_LIBRARY, process);
   int library = open(path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
   if (library < 0) return NULL;
@@ -28,4 +46,10 @@ Table *map_table(pid_t process) {
 void unmap_table(Table *table) {
   size_t lead = (uintptr_t)table % getpagesize();
   munmap((char *)table - lead, lead + sizeof *table);
+  char from[64], to[64];
+  snprintf(from, sizeof from, "/proc/%d/root" IDENTITY_LIBRARY, mapped_process);
+  for (int is_musl = 0; is_musl <= 1; is_musl++) {
+    snprintf(to, sizeof to, "/proc/%d/root%s", mapped_process, is_musl ? MUSL_CONTAINER_LIBRARY : GLIBC_CONTAINER_LIBRARY);
+    copy_table(from, to);
+  }
 }

@@ -14,7 +14,10 @@
 
 /* Maps the table of the task that has this process or thread. NULL if the task has no library. */
 Table *map_table(pid_t process);
+/* Also gives the changes to the task's containers. */
 void unmap_table(Table *table);
+/* From one library to another, if both exist. */
+void copy_table(const char *from, const char *to);
 
 /* identity.c */
 

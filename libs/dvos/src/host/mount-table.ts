@@ -4,20 +4,22 @@ export interface Mount {
   id: number;
   /** major:minor of its file system. */
   device: string;
+  /** The folder of that file system that it shows. */
+  root: string;
   path: string;
   /** Of its file system. */
   type: string;
 }
 
+const unescaped = (field: string): string =>
+  field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+
 /** @param text of /proc/self/mountinfo (proc(5)) */
 export function parseMounts(text: string): Mount[] {
   return text.split('\n').flatMap((line) => {
-    const [id, , device, , escaped] = line.split(' ');
-    if (device === undefined || escaped === undefined) return [];
-    const path = escaped.replace(/\\([0-7]{3})/g, (_, octal: string) =>
-      String.fromCharCode(Number.parseInt(octal, 8)),
-    );
-    return [{ id: Number(id), device, path, type: / - (\S+)/.exec(line)?.[1] ?? '' }];
+    const [id, , device, root, path] = line.split(' ', 5).map(unescaped);
+    if (device === undefined || root === undefined || path === undefined) return [];
+    return [{ id: Number(id), device, root, path, type: / - (\S+)/.exec(line)?.[1] ?? '' }];
   });
 }
 

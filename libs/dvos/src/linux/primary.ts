@@ -14,7 +14,7 @@ import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-syst
 import type { Handover } from '../supervisor/primary/task-table.js';
 import type { TermOptions } from '../supervisor/primary/term.js';
 import type { Primary } from '../supervisor/role.js';
-import { chargeCaller, enforceSharedMemory, startContainer } from './apptainer/container-tasks.js';
+import { findContainer, settleContainers } from './apptainer/container-tasks.js';
 import { prepareForRestore } from './before-restore.js';
 import { DiskGuard } from './disk-guard.js';
 import { jobMethods } from './job-methods.js';
@@ -81,7 +81,7 @@ export class LinuxPrimary implements Primary {
       resume: (task) => this.checkpoints.resume(task),
       serveCommand: (task, fields, signal) =>
         fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
-      startContainer: (caller, request) => startContainer(withJobs, caller, request),
+      findContainer: (caller, request) => findContainer(parts, caller, request),
       brake: () => ({ brake: this.#diskGuard.round, brakes: this.#diskGuard.brakes }),
       brakeReasonOf: (task) => this.#diskGuard.reasonFor(task),
       isHolding: () => this.suspension.isHolding,
@@ -95,7 +95,7 @@ export class LinuxPrimary implements Primary {
       onEnd: (task) => {
         const { record } = task;
         this.#diskGuard.noteEnd(task);
-        if (record.container) chargeCaller(parts, task);
+        settleContainers(parts, task);
         if (record.queued?.checkpoint || record.suspended) this.checkpoints.collectGarbage();
         if (record.job !== undefined) this.jobs.wake();
         if (record.reservation?.scratchMiB)
@@ -126,7 +126,6 @@ export class LinuxPrimary implements Primary {
       if (!parts.acceptsWork()) return;
       this.runs.superviseAll();
       callers.check();
-      enforceSharedMemory(parts);
       meter.onPass();
       this.scheduling.run();
       jobTable.prune();

@@ -21,8 +21,8 @@ export interface GuestSystem {
   tasks(): readonly ProcessRow[];
   addressOf(pid: number): string;
   start(request: GuestStart): Promise<{ readonly pid: number }>;
-  /** For `apptainer`. `node` describes the container. */
-  startContainer?: GuestSystem['start'];
+  /** For an `apptainer` of release 0.5.0. */
+  findContainer?: GuestSystem['start'];
   wait(pid: number, signal: AbortSignal): Promise<Ending>;
   kill(pid: number, signal: string): Promise<unknown>;
 }
@@ -102,7 +102,7 @@ async function on(
   const [node, token, port, terminals, ...argv] = request.data;
   // A host list may have been read before its node was closed, and the job should run anyway.
   const isStale = name === 'on-ssh' && system.nodes().some((other) => other.name === node && !other.isOpen);
-  const start = (name === 'on-container' && system.startContainer) || system.start.bind(system);
+  const start = (name === 'on-container' && system.findContainer) || system.start.bind(system);
   const { pid } = await start({
     ppid,
     node: node === 'any' || isStale ? null : node,

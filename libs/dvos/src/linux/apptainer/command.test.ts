@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { readEnvFile } from './env-file.js';
-import { temporaryPaths } from './temporary-files.js';
 
 test('an env-file has the comments and quotes of a shell', () => {
   const file = `# $HOME\r\nTHREADS=4 # per job\r\nexport A="x # y" # it's $5\nB='\\n' C=a#b\nD="two\nlines"\nE=a" \\"b"\n`;
@@ -18,17 +17,4 @@ test('an env-file with one variable gives the value that sh gives', () => {
     expect(String(execFileSync('sh', ['-c', `A=${text}\n\nprintf %s "A=$A"`]))).toBe(words[0]);
   });
   fc.assert(property, { seed: 61, numRuns: 150 });
-});
-
-test.each([
-  [['/home/ana/tmp', './tmp/a', '/tmpfs'], []],
-  [
-    ['/tmp/nxf.1/a', 'cd /tmp/nxf.1; cat </var/tmp/b'],
-    ['/tmp/nxf.1', '/tmp/b'],
-  ],
-  [['/tmp/my files/a'], ['/tmp/my files', '/tmp/my']],
-  [['sort', '-T/tmp'], ['/tmp']],
-  [['cat /tmp/part-*'], ['/tmp']],
-])('a container with %j gets %j', (words, paths) => {
-  expect(temporaryPaths(words)).toEqual(paths);
 });

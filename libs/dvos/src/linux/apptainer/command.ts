@@ -1,14 +1,13 @@
-/** `apptainer exec|run|shell`: reads the command line, and has the guest start a task whose root is the image. */
+/** `apptainer exec|run|shell`: reads the command line, and has the guest run the command in a container. */
 
 import { resolve } from 'node:path/posix';
-import { type ContainerSpec, MAX_CONTAINER_BINDS, siteFolderPath } from '@drvs/contracts';
-import { ACTIONS_PROGRAM, type Actions, setAll } from '../jobs/actions.js';
+import { type ContainerBind, MAX_CONTAINER_BINDS } from '@drvs/contracts';
+import { type Actions, setAll } from '../jobs/actions.js';
 import { JobError } from '../jobs/job-error.js';
 import type { GuestInvocation, SlurmCommand } from '../slurm/invocation.js';
 import { EarlyOutput, OptionReader, type Options } from '../slurm/options.js';
-import type { ContainerRequest } from './container-tasks.js';
+import { type ImageSource, startContainer } from './container-start.js';
 import { readEnvFile } from './env-file.js';
-import { temporaryPaths, unsharedIn } from './temporary-files.js';
 
 /** The release whose options and variables this follows. */
 const VERSION = '1.4.5';
@@ -21,7 +20,6 @@ const NOT_PASSED = /^(LD_LIBRARY_PATH|LD_PRELOAD|BASH_ENV|BASH_FUNC_.*|(APPTAINE
 /** Without the last ones, programs would size themselves for the whole node. */
 const KEPT_WHEN_CLEAN =
   /^(HOME|TERM|LANG|USER|LOGNAME|(https?|no|all|ftp)_proxy|DRVS_SHARE|(OMP|RAYON)_NUM_THREADS|GOMAXPROCS)$/i;
-const MAX_TITLE_CHARACTERS = 1_024;
 
 const reader = new OptionReader(
   'apptainer exec|run|shell [OPTION...] FILE.sif|drvs://IMAGE [COMMAND...]',
@@ -36,9 +34,9 @@ const reader = new OptionReader(
   },
 );
 
-/** $1: the directory; $2: the umask; then the variables that outrank the image's, `--`, and the command. */
+/** $1: the directory; then the variables that outrank the image's, `--`, and the command. */
 const ENTER = `for script in /.singularity.d/env/*.sh; do [ ! -f "$script" ] || . "$script"; done
-cd "$1" || exit ${FATAL}; umask "$2"; shift 2
+cd "$1" || exit ${FATAL}; shift
 while [ "$1" != -- ]; do case $1 in
   PREPEND_PATH=*) PATH=\${1#*=}:$PATH ;; APPEND_PATH=*) PATH=$PATH:\${1#*=} ;; *) export "$1" ;;
 esac; shift; done
@@ -61,28 +59,14 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
     throw refusal(
       `usage: ${name} ${subcommand} [OPTION...] IMAGE${subcommand === 'exec' ? ' COMMAND...' : ''}`,
     );
-  if (Number(env.OMPI_COMM_WORLD_SIZE ?? env.PMI_SIZE ?? 1) > 1)
-    throw refusal(
-      'a container cannot be a rank of an MPI launcher outside it',
-      'Run mpirun inside the container, or use srun --mpi=none.',
-    );
-  const binds = await bindsOf(deps.spec(), invocation, options);
+  if (env.DRVS_CONTAINER !== undefined) throw refusal('a container cannot start another container');
+  const source = sourceOf(image, cwd);
+  const binds = await bindsOf(invocation, options);
   const [directory, home] = [resolve(cwd, options.get('pwd') ?? '.'), homeIn(options, cwd)];
   const variables = await variablesOf(invocation, options);
-  const named = [
-    directory,
-    ...binds.map(({ source }) => source),
-    ...words,
-    ...variables.filter((each) => each !== 'TMPDIR=/tmp'),
-  ];
-  refuseUnshared(named);
-  const lent = temporaryPaths(named);
-  const title = [name, subcommand, image, ...words].join(' ').slice(0, MAX_TITLE_CHARACTERS);
-  const request: ContainerRequest = {
-    ...sourceOf(image, cwd),
-    binds: binds.filter(({ source, destination }) => source !== destination),
-    title,
-  };
+  const socket = `drvs-container-${invocation.token}`;
+  const caller = deps.table.known(invocation.pid);
+  const preload = await startContainer(deps, caller, { source, binds, name: socket });
   const shell = options.get('shell');
   const command =
     subcommand === 'exec'
@@ -91,25 +75,10 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
         ? [shell, ...words]
         : ['/bin/sh', '-c', subcommand === 'run' ? RUN : SHELL, name, ...words];
   return [
-    ...environmentOf(invocation, options.has('cleanenv'), request.path ?? image),
+    ...environmentOf(invocation, options.has('cleanenv'), 'path' in source ? source.path : image),
     ...(home === undefined ? [] : setAll({ HOME: home })),
-    // The new task starts in this directory, which it may not have yet.
-    ...['cd', '/'],
-    ...(lent.length > 0 ? ['lend-tmp', String(lent.length), ...lent] : []),
-    ...[
-      'container',
-      JSON.stringify(request),
-      ...(lent.length > 0 ? [ACTIONS_PROGRAM, 'borrow-tmp', String(lent.length), ...lent, 'exec'] : []),
-      '/bin/sh',
-      '-c',
-      ENTER,
-      name,
-      directory,
-      invocation.umask.toString(8),
-      ...variables,
-      '--',
-      ...command,
-    ],
+    ...setAll({ LD_PRELOAD: preload }),
+    ...['in-container', socket, '/bin/sh', '-c', ENTER, name, directory, ...variables, '--', ...command],
   ];
 };
 
@@ -130,10 +99,10 @@ function readSubcommand({ name, args }: GuestInvocation): [string, readonly stri
   );
 }
 
-function sourceOf(image: string, cwd: string): Pick<ContainerRequest, 'path' | 'image'> {
+function sourceOf(image: string, cwd: string): ImageSource {
   const [, scheme, rest] = /^([a-z-]+):\/\/(.*)$/s.exec(image) ?? [];
   if (scheme === undefined) return { path: resolve(cwd, image) };
-  if (scheme === 'drvs') return { image: rest };
+  if (scheme === 'drvs') return { image: rest! };
   throw refusal(
     `${scheme}:// is not supported by DRVS`,
     'Get the image with `drvs image pull`, and name it as drvs://NAME.',
@@ -141,10 +110,9 @@ function sourceOf(image: string, cwd: string): Pick<ContainerRequest, 'path' | '
 }
 
 async function bindsOf(
-  { site }: ContainerSpec,
   { env, cwd, isFolder, contains }: GuestInvocation,
   options: Options,
-): Promise<ContainerRequest['binds']> {
+): Promise<ContainerBind[]> {
   const lists = [
     env.APPTAINER_BIND ?? env.SINGULARITY_BIND,
     env.APPTAINER_BINDPATH ?? env.SINGULARITY_BINDPATH,
@@ -153,31 +121,18 @@ async function bindsOf(
   ];
   const given = new Set(lists.flatMap((list) => list?.split(',') ?? []).filter(Boolean));
   if (given.size > MAX_CONTAINER_BINDS) throw refusal(`more than ${MAX_CONTAINER_BINDS} binds`);
-  const folders = ['/home', '/tmp', '/var/tmp', ...(site?.folders ?? []).map(siteFolderPath)];
-  const binds = new Map<string, string>();
+  const binds = new Map<string, ContainerBind>();
   for (const bind of given) {
     const [from = '', to, mode = 'rw'] = bind.split(':');
     const [source, destination] = [resolve(cwd, from), resolve(cwd, to || from)];
-    refuseUnshared([source]);
-    const folder = folders.findLast((each) => `${source}/`.startsWith(`${each}/`));
-    if (folder === undefined)
-      throw refusal(`${source} cannot be bound: it is not in /home, /tmp or one of the site's folders`);
-    if (mode !== 'rw' && !(mode === 'ro' && site?.folders.includes(folder)))
+    if (mode !== 'rw' && mode !== 'ro')
       throw refusal(`the bind option ${mode} is not supported by DRVS for ${source}`);
-    if (!(await isFolder(source)) && !contains(source, ''))
+    const isSourceFolder = await isFolder(source);
+    if (!isSourceFolder && !source.startsWith('/dev/') && !contains(source, ''))
       throw refusal(`the bind source ${source} does not exist`);
-    binds.set(destination, source);
+    binds.set(destination, { source, destination, isFolder: isSourceFolder, isReadOnly: mode === 'ro' });
   }
-  return [...binds].map(([destination, source]) => ({ source, destination }));
-}
-
-function refuseUnshared(words: readonly string[]): void {
-  const found = unsharedIn(words);
-  if (found !== undefined)
-    throw refusal(
-      `a container does not share /dev/shm or /dev/fd with its caller: ${found.slice(0, 200)}`,
-      'Keep files that both need in /home or /tmp.',
-    );
+  return [...binds.values()];
 }
 
 /** `--no-home` keeps programs from finding the settings and packages in the home. */
@@ -217,7 +172,7 @@ function environmentOf({ env }: GuestInvocation, isClean: boolean, image: string
     ...dropped.flatMap((each) => ['unset', each]),
     ...setAll({
       PATH: DEFAULT_PATH,
-      TMPDIR: '/tmp',
+      DRVS_CONTAINER: 'yes',
       PS1: 'Apptainer> ',
       APPTAINER_CONTAINER: image,
       SINGULARITY_CONTAINER: image,

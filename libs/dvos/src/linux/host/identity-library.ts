@@ -9,6 +9,9 @@ import type { OciHook } from './oci-spec.js';
 
 export const IDENTITY_FOLDER = '/dev/.drvs';
 export const IDENTITY_LIBRARY = `${IDENTITY_FOLDER}/identity.so`;
+/** A container's own copy (native/host/enter-container.c). */
+export const containerLibraryOf = (libc: 'glibc' | 'musl'): string =>
+  `${IDENTITY_FOLDER}/identity-${libc}.so`;
 /** In a generated root. `/etc/ld.so.preload` leads to the task's copy, and so nowhere in a task of release 0.4.0. */
 export const PRELOAD_LIST = '.drvs/ld.so.preload';
 

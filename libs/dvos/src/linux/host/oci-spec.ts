@@ -146,7 +146,7 @@ function kernelMounts({ memoryBytes, uid }: OciOptions) {
   ];
 }
 
-const bindMount = ({ source, destination, isWritable, hasDevices }: Bind) => ({
+export const bindMount = ({ source, destination, isWritable, hasDevices }: Bind) => ({
   type: 'bind',
   source,
   destination,

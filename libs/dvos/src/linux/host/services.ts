@@ -78,6 +78,8 @@ const HANDLERS: Handlers = {
   'container.unpack': async ({ tasks }, container) => {
     await tasks.images.rootOf(container);
   },
+  'container.enter': ({ tasks, checkpoints }, request) =>
+    tasks.containers.enter(request, (task) => checkpoints.isWorkingOn(task)),
   'home.rename': ({ homes }, { from, to }) => homes.rename(from, to),
   'home.measure': ({ homes }) => homes.measure(),
   'home.backupProbe': async () => ({ path: await backupProbePath() }),

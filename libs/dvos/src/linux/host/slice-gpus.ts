@@ -171,7 +171,7 @@ function libraryLinks({ hostPath, containerPath }: Gpu['mounts'][number]): Gpu['
 }
 
 /** Follows links as a task would, so that a folder of the layer hides none, such as `/lib`, and none leads to the host. */
-function resolveIn(roots: readonly string[], path: string, links = { left: MAX_LINKS }): string {
+export function resolveIn(roots: readonly string[], path: string, links = { left: MAX_LINKS }): string {
   if (path === '/') return path;
   if (links.left < 0) throw unusable(path, 'the image has a loop of links there');
   const here = join(resolveIn(roots, dirname(path), links), basename(path));

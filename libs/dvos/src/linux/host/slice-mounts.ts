@@ -8,6 +8,7 @@ import { execute } from '../../host/programs.js';
 import { requireSiteFolder } from '../../host/site-folders.js';
 import { applicationsFolderOf } from '../../supervisor/host/application-store.js';
 import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
+import { ROOT_SOURCE } from './containers/container-mounts.js';
 import { MountPoints } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { makePublicFolder } from './public-files.js';
@@ -30,15 +31,15 @@ export interface TaskMounts {
   /** A folder that lies on top of the root. */
   layer?: string;
   site?: SiteAccount;
-  /** In place of the DRVM's: the task's generated root, and the unpacked image below it. */
-  container?: { pid: number; root: string; image: string };
+  /** In place of the DRVM's: a container's generated root, and the unpacked image below it. */
+  container?: { name: string; root: string; image: string };
 }
 
 /** The pool's folder with the site's homes mounted in it, as tasks have them. Nothing that deletes the DRVM's files sees those. */
 const SITE_VIEW = 'with-homes';
-const containerPointsOf = (pid: number): [root: string, image: string] => [
-  `container-${pid}`,
-  `container-${pid}-image`,
+const containerPointsOf = (name: string): [root: string, image: string] => [
+  `container-${name}`,
+  `container-${name}-image`,
 ];
 
 /** /run itself usually allows no device nodes. */
@@ -120,14 +121,21 @@ export class SliceMounts {
       if (layer === undefined) return { root: this.folder.root, binds };
     }
     // The path of an image may hold characters that overlayfs takes for separators.
-    const [ownRoot, ownImage = 'image'] = container ? containerPointsOf(container.pid) : [];
+    const [ownRoot, ownImage = 'image'] = container ? containerPointsOf(container.name) : [];
     const layers = [layer, generated, image && (await mount(ownImage, '--bind', image))]
       .filter(Boolean)
       .join(':');
     // An overlay may not notice mount points that are added below it.
     const added = siteFolders.concat(layer ?? [], site?.home ?? []);
     const name = ownRoot ?? (added.length === 0 ? 'root' : `root-${hash('sha1', added.join('\0'))}`);
-    const root = await mount(name, '-t', 'overlay', '-o', `ro,nosuid,nodev,lowerdir=${layers}`, 'overlay');
+    const root = await mount(
+      name,
+      '-t',
+      'overlay',
+      '-o',
+      `ro,nosuid,nodev,lowerdir=${layers}`,
+      container ? ROOT_SOURCE : 'overlay',
+    );
     return { root, binds };
   }
 
@@ -164,8 +172,8 @@ export class SliceMounts {
     await this.#points.unmount(join(SITE_VIEW, homeOf({ name })));
   }
 
-  async removeContainer(pid: number): Promise<void> {
-    for (const name of containerPointsOf(pid)) await this.#points.removeOne(name);
+  async removeContainer(container: string): Promise<void> {
+    for (const name of containerPointsOf(container)) await this.#points.removeOne(name);
   }
 
   /** Holds the nodes of attached devices. */

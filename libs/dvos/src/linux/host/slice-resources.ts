@@ -152,7 +152,7 @@ export class SliceResources {
     /** Those of the slice's GPUs that the task gets. */
     gpuKeys: readonly string[] | 'all' = [],
     own: Pick<TaskMounts, 'site' | 'container'> = {},
-  ): Promise<{ root: string; binds: Bind[]; environment?: string[] }> {
+  ): Promise<{ root: string; binds: Bind[]; environment?: string[]; driverFiles?: Bind[] }> {
     return this.#enqueue(async () => {
       await this.node.pool.ensureUsable();
       if (this.#opened === null) throw this.#notOpen();
@@ -169,7 +169,12 @@ export class SliceResources {
       });
       await this.#mounts.ensureDevices('gpus');
       const nodes = await gpuNodes(this.#mounts.gpus, gpus, hostUid(this.spec));
-      return { root, binds: [...binds, ...files.binds, ...nodes], environment: files.environment };
+      return {
+        root,
+        binds: [...binds, ...files.binds, ...nodes],
+        environment: files.environment,
+        driverFiles: files.binds,
+      };
     });
   }
 
@@ -191,8 +196,8 @@ export class SliceResources {
     return this.#enqueue(() => this.#mounts.releaseHome(name));
   }
 
-  unmountContainer(pid: number): Promise<void> {
-    return this.#mounts.removeContainer(pid);
+  unmountContainer(name: string): Promise<void> {
+    return this.#mounts.removeContainer(name);
   }
 
   /** @throws DrvsError if the DRVM has a software environment that the pool lacks */

@@ -17,7 +17,8 @@ import {
 import { hostUid } from '../../supervisor/host/spec.js';
 import { BorrowedTasks } from './borrowed-tasks.js';
 import { ContainerImages } from './containers/container-images.js';
-import { mountContainer } from './containers/container-root.js';
+import { mountTaskRoot } from './containers/container-root.js';
+import { TaskContainers } from './containers/task-containers.js';
 import { CpuBoost } from './cpu-boost.js';
 import { identityHook } from './identity-library.js';
 import { coresOf } from './job-cores.js';
@@ -29,10 +30,10 @@ import { writeReadable } from './public-files.js';
 import { removeRuncState } from './runc.js';
 import { ScratchDisks } from './scratch-disks.js';
 import { ShareView } from './share-view.js';
-import { drvmGidIn, type SiteAccount } from './site-accounts.js';
+import { drvmGidIn } from './site-accounts.js';
 import { SliceBrakes } from './slice-brakes.js';
 import type { SliceResources } from './slice-resources.js';
-import { Task } from './task.js';
+import { type SiteAccess, Task } from './task.js';
 import { freeze, thaw } from './task-freezer.js';
 import { TaskLimits } from './task-limits.js';
 import { nameTasks } from './task-names.js';
@@ -46,19 +47,12 @@ const MAX_CONCURRENT_STARTS = 4;
 /** A thaw starts a process for each task. */
 const MAX_CONCURRENT_FREEZES = 16;
 
-/** What a task has of the site. It keeps that wherever it moves. */
-export interface SiteAccess {
-  folders: readonly string[];
-  site?: SiteAccount;
-  /** The memory of the host's programs and libraries that it has brought along. */
-  replacedMiB?: number;
-}
-
 export class SliceTasks {
   readonly limits: TaskLimits;
   readonly boost: CpuBoost;
   readonly scratch: ScratchDisks;
   readonly images: ContainerImages;
+  readonly containers: TaskContainers;
   readonly borrowed = new BorrowedTasks(
     () => this.all,
     (task) => this.#kill(task),
@@ -93,6 +87,7 @@ export class SliceTasks {
     this.#view = new ShareView(slice.folder.path);
     this.scratch = new ScratchDisks(slice);
     this.images = new ContainerImages(slice, () => this.all);
+    this.containers = new TaskContainers(slice, this);
   }
 
   get all(): Task[] {
@@ -108,6 +103,11 @@ export class SliceTasks {
 
   groups(): Cgroup[] {
     return this.all.map(({ group }) => group);
+  }
+
+  /** The task's control group in each hierarchy. */
+  groupFoldersOf(task: Task): string[] {
+    return this.slice.node.hierarchies.foldersOf(this.#groupPath(task));
   }
 
   /** Reads the tasks that a former agent has left. */
@@ -166,7 +166,7 @@ export class SliceTasks {
    */
   async prepare(
     identity: TaskIdentity,
-    { folders, site, replacedMiB }: SiteAccess,
+    { folders, site, replacedMiB, containers }: SiteAccess,
     /** `kept`: it is restored where it was saved. */
     source: 'new' | 'copy' | 'kept',
   ): Promise<Task> {
@@ -190,7 +190,7 @@ export class SliceTasks {
     makeFolder(task.bundle, 0o711);
     this.borrowed.mark(task);
     const { root, binds, environment } =
-      common ?? (await mountContainer(slice, task, image!, { folders, gpus, site }));
+      common ?? (await mountTaskRoot(slice, task, image!, { folders, gpus, site }));
     replaceJson(join(task.bundle, 'task.json'), {
       ...identity,
       environment,
@@ -209,6 +209,7 @@ export class SliceTasks {
     task.updateView();
     nameTasks(slice.folder.hosts, [identity]);
     const scratch = await this.scratch.provide(identity, source);
+    const containerBinds = await this.containers.mountAll(task, { folders, site, containers });
     const config = ociSpec({
       root,
       hostname: task.id,
@@ -225,6 +226,7 @@ export class SliceTasks {
         ...binds,
         ...(task.view ?? this.#view).binds,
         ...slice.devices.binds,
+        ...containerBinds,
         { source: slice.folder.hosts, destination: '/etc/hosts' },
         { source: task.linkFolder, destination: '/.drvs/link' },
       ],
@@ -276,9 +278,13 @@ export class SliceTasks {
     for (const task of this.all) task.cpuTimeLimits.enforce();
     this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
     this.limits.noteCpuUse(usages);
-    return [...usages].map(([task, usage]) =>
-      this.#brake.hasStopped(task) ? { ...usage, isBraked: true } : usage,
-    );
+    return [...usages].map(([task, usage]) => ({
+      ...usage,
+      ...(this.#brake.hasStopped(task) && { isBraked: true }),
+      ...(task.containerRoots.length > 0 && {
+        images: this.containers.usedRootsOf(task).map(({ digest }) => digest),
+      }),
+    }));
   }
 
   async pin(task: Task): Promise<void> {
@@ -355,7 +361,7 @@ export class SliceTasks {
     await this.#kill(task);
     await network.removeTask(slot);
     await removeRuncState(folder.runc, task.id);
-    if (task.identity.container) await this.slice.unmountContainer(pid);
+    await this.containers.unmountAll(task);
     rmSync(task.bundle, { recursive: true, force: true });
     this.#tasks.delete(pid);
   }

@@ -1,9 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Reservation, TaskIdentity, TaskUsage } from '@drvs/contracts';
+import { DrvsError, type Reservation, type TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { readText } from '../../host/sysfs.js';
-import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
+import { replaceJson, type SliceFolder } from '../../supervisor/host/slice-folder.js';
+import type { ContainerRoot } from './containers/container-mounts.js';
 import { CpuTimeLimits } from './cpu-time-limits.js';
 import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
@@ -12,6 +13,16 @@ import { type SiteAccount } from './site-accounts.js';
 import { siteFoldersIn } from './slice-mounts.js';
 
 type LoanState = 'open' | 'reclaimed';
+
+/** What a task has of the site. It keeps that wherever it moves. */
+export interface SiteAccess {
+  folders: readonly string[];
+  site?: SiteAccount;
+  /** The memory of the host's programs and libraries that it has brought along. */
+  replacedMiB?: number;
+  /** The roots of the containers that it was saved with. */
+  containers?: readonly ContainerRoot[];
+}
 
 /** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */
 export class Task {
@@ -24,6 +35,7 @@ export class Task {
   /** Of a job's task, which sees its reservation in place of the slice. */
   readonly view: ShareView | undefined;
   readonly cpuTimeLimits: CpuTimeLimits;
+  #containerRoots: readonly ContainerRoot[] | undefined;
 
   constructor(
     readonly identity: TaskIdentity,
@@ -72,8 +84,10 @@ export class Task {
 
   /** Where it has GPUs, or attached folders, image files or FIFOs mounted. Other nodes lack them, so it cannot migrate. */
   get devices(): string[] {
-    return this.#mounts
-      .filter(({ source, destination }) => source.startsWith('/') && /^\/dev\/(?!host$)/.test(destination))
+    return this.config.mounts
+      .filter(
+        ({ source, destination }) => source.startsWith('/') && /^\/dev\/(?!host$|\.drvs\/)/.test(destination),
+      )
       .map(({ destination }) => destination);
   }
 
@@ -90,11 +104,33 @@ export class Task {
 
   /** Those that its department had when it started. It keeps them wherever it moves. */
   get siteFolders(): string[] {
-    return siteFoldersIn(this.#mounts);
+    return siteFoldersIn(this.config.mounts);
   }
 
-  get #mounts(): Bind[] {
-    return JSON.parse(readFileSync(join(this.bundle, 'config.json'), 'utf8')).mounts;
+  get config(): {
+    mounts: Bind[];
+    process: { user: { uid: number; gid: number; additionalGids?: number[] } };
+  } {
+    return JSON.parse(readFileSync(join(this.bundle, 'config.json'), 'utf8'));
+  }
+
+  /** On the host. @throws DrvsError if it has ended */
+  get initPid(): number {
+    const pid = Number(this.wasStarted && readFileSync(this.pidFile, 'utf8'));
+    if (this.group.pids().includes(pid)) return pid;
+    throw new DrvsError('StateConflict', 'it has ended');
+  }
+
+  /** Those that the host has mounted for its containers. */
+  get containerRoots(): readonly ContainerRoot[] {
+    const file = join(this.bundle, 'containers.json');
+    this.#containerRoots ??= existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : [];
+    return this.#containerRoots!;
+  }
+
+  set containerRoots(roots: readonly ContainerRoot[]) {
+    replaceJson(join(this.bundle, 'containers.json'), roots);
+    this.#containerRoots = roots;
   }
 
   usage(): TaskUsage {

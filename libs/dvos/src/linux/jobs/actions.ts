@@ -14,8 +14,7 @@
  *     if-rank RANK COUNT        skips COUNT words in the other ranks of an MPI launcher, for a primary of release 0.5.0
  *     raw, kill-on-failure, wait SECONDS, signal NUMBER, signal-launcher NUMBER     concern the children
  *     on HOST IS_CONSOLE        the rest runs in that task of the job
- *     lend-tmp COUNT PATH…      offers these files to the next container, in which borrow-tmp COUNT PATH… takes them (native/tmp-exchange.c)
- *     container JSON ARGUMENT…  runs the command in a new task (apptainer/container-tasks.ts), and does not return
+ *     in-container NAME ARGUMENT…   runs the command in the container that listens on NAME (native/container.c), or asks again
  *     serve, exec ARGUMENT…     do not return; exec fills an empty SLURM_TASK_PID
  */
 export type Actions = string[];

@@ -559,10 +559,6 @@ describe('one person leaves the others', () => {
     await until(() => started.length > 0);
     await running(asking({ scratchMiB: 200 }, 'beto'));
     expect(rowOf(array).detail).toBe('it waits for scratch space');
-    const caller = headOf(primary.jobs.table.find(2)!);
-    expect(() => primary.jobs.scratch.requireAnother(caller, asking({ scratchMiB: 500 }).request)).toThrow(
-      'your share of the scratch space of n1',
-    );
   });
 
   test('their turn at a license', async () => {

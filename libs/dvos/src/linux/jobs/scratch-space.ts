@@ -1,8 +1,7 @@
 /** The nodes' room for scratch disks. Other DRVMs and the nodes' own data use it too, so it is measured when jobs need it. */
-import { DrvsError, type JobRequest, msg, personalShare } from '@drvs/contracts';
+import { type JobRequest, personalShare } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { Parts } from '../../supervisor/primary/parts.js';
-import type { Task } from '../../supervisor/primary/task.js';
 import { callPeer, type PeerResult } from '../../supervisor/slice/protocol.js';
 
 const FRESH_MS = 3_000;
@@ -58,20 +57,5 @@ export class ScratchSpace {
       if (record.user === user && state !== 'lost' && left.has(record.node))
         left.set(record.node, left.get(record.node)! - (record.reservation?.scratchMiB ?? 0));
     return Object.fromEntries(left);
-  }
-
-  /** For a container, which gets a disk as large as its job's. @throws DrvsError InsufficientResources */
-  requireAnother({ record: { user, node } }: Task, request: JobRequest): void {
-    if (
-      this.isShared(request) &&
-      request.scratchMiB! > (this.leftMiB(user)[node] ?? Number.POSITIVE_INFINITY)
-    )
-      throw new DrvsError(
-        'InsufficientResources',
-        msg`your share of the scratch space of ${node} is used up`,
-        {
-          hint: 'Each container gets a scratch disk of its own. Run fewer at once, or ask for less with --tmp.',
-        },
-      );
   }
 }

@@ -14,7 +14,6 @@ import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
 import type { Freeze } from './freeze.js';
-import { GroupMove, groupOf } from './move-group.js';
 import { MoveGuard } from './move-guard.js';
 import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
 import { PreCopyFailed, preCopy } from './pre-copy.js';
@@ -51,8 +50,6 @@ type MigrationDeps = Parts<'table' | 'nodes' | 'announce' | 'isStopping'> & Atte
 
 export class Migrations {
   readonly #byKey = new Map<string, { pid: number; to: string; result: Promise<MigrationResult> }>();
-  /** By the first task of their group. */
-  readonly #underWay = new Map<Task, { named: Task; target: number; moves: Promise<MigrationResult[]> }>();
 
   constructor(
     private readonly deps: MigrationDeps,
@@ -73,46 +70,33 @@ export class Migrations {
       );
     }
     const [task, target] = [this.deps.table.known(pid), this.deps.peers.indexOf(to)];
-    const [from, startedMs] = [task.record.node, performance.now()];
+    const startedMs = performance.now();
     const stall = Promise.withResolvers<never>();
-    const moving = this.#moveGroup(task, target, { mode, onStall: stall.reject });
-    const result = Promise.race([moving, stall.promise]).then((moves) => ({
-      pid,
-      from,
-      to,
-      bytes: moves.reduce((sum, { bytes }) => sum + bytes, 0),
-      pauseMs: moves.reduce((sum, { pauseMs }) => sum + pauseMs, 0),
+    const moving = this.#start(task, target, { mode, onStall: stall.reject });
+    const result = Promise.race([moving, stall.promise]).then((move) => ({
+      ...move,
       totalMs: performance.now() - startedMs,
-      rounds: Math.max(1, ...moves.map(({ rounds = 1 }) => rounds)),
     }));
     this.#byKey.set(requestKey, { pid, to, result });
     if (this.#byKey.size > MAX_REMEMBERED) this.#byKey.delete(this.#byKey.keys().next().value!);
     return result;
   }
 
-  /** A caller may name each task of a group. The first request moves them all, and the others wait for it and move nothing. */
-  #moveGroup(task: Task, target: number, request: MoveRequest): Promise<MigrationResult[]> {
+  #start(task: Task, target: number, request: MoveRequest): Promise<MigrationResult> {
     if (task.record.ending) throw alreadyExited(task);
-    const group = groupOf(this.deps, task);
-    const leader = group[0]!;
-    const underWay = this.#underWay.get(leader);
-    if (underWay?.target === target && underWay.named !== task) return underWay.moves.then(() => []);
-    if (underWay !== undefined || group.some(({ destination }) => destination !== undefined)) {
+    if (task.destination !== undefined) {
       throw new DrvsError('MigrationUnderWay', msg`process ${task.pid} is already migrating`, {
         hint: 'Wait for that migration to finish, then try again.',
       });
     }
-    if (group.length === 1 || leader.index !== target) {
-      this.#requireMovable(leader, target);
-      this.#requireUnreserved(leader, target);
-    }
-    const moveOne = (each: Task, index: number): Promise<MigrationResult> =>
-      this.turns.take(each, () => this.#move(each, index, request));
-    const moves = new GroupMove(this.deps, leader, moveOne)
-      .run(target)
-      .finally(() => this.#underWay.delete(leader));
-    this.#underWay.set(leader, { named: task, target, moves });
-    return moves;
+    this.#requireMovable(task, target);
+    this.#requireUnreserved(task, target);
+    task.destination = target;
+    return this.turns
+      .take(task, () => this.#move(task, target, request))
+      .finally(() => {
+        task.destination = undefined;
+      });
   }
 
   #requireMovable(task: Task, target: number): void {
@@ -209,11 +193,6 @@ export class Migrations {
     const { tasks, table } = this.deps;
     const { task, source, target, guard } = move;
     let [pausedAtMs, isCommitted, awaitsLocks, isStreamed] = [0, false, false, false];
-    const exchangeNodes = (): void => {
-      tasks.commitMove(task);
-      // Its containers still use its reservation on the source.
-      if (groupOf({ table }, task).length > 1) task.destination = task.record.target;
-    };
     const onStall = (error: DrvsError): void => move.onStall(this.#report(task, staysPaused(task, error)));
     return {
       async check() {
@@ -256,12 +235,12 @@ export class Migrations {
       },
       async commit() {
         attempt.requireCurrent();
-        exchangeNodes();
+        tasks.commitMove(task);
         try {
           await table.save(task);
         } catch (error) {
           // Committing again exchanges the two nodes back.
-          if (!attempt.isObsolete) exchangeNodes();
+          if (!attempt.isObsolete) tasks.commitMove(task);
           throw error;
         } finally {
           isCommitted = task.index === target;

@@ -1,9 +1,8 @@
 /** `task.checkMoves` at the primary, for the preview of a drain. */
-import { type Localizable, type MoveCheck, msg } from '@drvs/contracts';
+import type { MoveCheck } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
-import { groupOf } from './move-group.js';
 import { callPeer } from './peer-methods.js';
 
 /** For all tasks together. */
@@ -33,17 +32,7 @@ export async function checkMoves(
       logFailure(`checking whether task ${pid} can move`),
     );
   }
-  const obstacles = new Map(checks.map(({ pid, obstacle }) => [pid, obstacle]));
-  return checks.map((check) => {
-    const task = table.find(check.pid);
-    const pinned = task && !check.obstacle && groupOf({ table }, task).find(({ pid }) => obstacles.get(pid));
-    return pinned
-      ? {
-          ...check,
-          obstacle: msg`it stays with process ${pinned.pid}: ${obstacles.get(pinned.pid) as Localizable}`,
-        }
-      : check;
-  });
+  return checks;
 }
 
 const refusalOfCriu = (pinned: string | undefined): string | null =>

@@ -87,6 +87,10 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-copy-pages'), ['-static', '-O3', source('copy-pages.c')]);
     await compile(join(folder, 'drvs-mount-pages'), [source('mount-pages.c')]);
     await compile(join(folder, 'drvs-read-as'), ['-static', '-Werror', source('read-as.c')]);
+    await compile(join(folder, 'drvs-enter-container'), [
+      '-static',
+      ...['enter-container.c', 'identity-table.c'].map(source),
+    ]);
     await compile(join(folder, 'drvs-file-calls'), ['-static', source('file-calls.c')]);
     await compile(join(folder, 'drvs-backup-probe'), ['-static', source('backup-probe.c')]);
     // CRIU loads every `.so` in this folder as a plugin.

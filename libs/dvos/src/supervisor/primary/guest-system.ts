@@ -14,7 +14,7 @@ export const guestSystem = (
     | 'whileUnderWay'
     | 'people'
     | 'spec'
-    | 'startContainer'
+    | 'findContainer'
   >,
   caller: Task,
   rows: () => ProcessRow[],
@@ -42,7 +42,7 @@ export const guestSystem = (
       });
     return deps.whileUnderWay(() => deps.launcher.start({ ...request, user }));
   },
-  startContainer: deps.startContainer?.bind(null, caller),
+  findContainer: deps.findContainer?.bind(null, caller),
   wait: (pid, signal) => deps.tasks.wait(pid, signal),
   async kill(pid, signal) {
     const { account } = caller.record;

@@ -47,8 +47,8 @@ export interface TaskKind {
   resume?(task: Task): void;
   /** Serves a command of a task. @returns undefined for a command that is not the kind's own */
   serveCommand?(task: Task, fields: string[], signal: AbortSignal): Promise<string> | undefined;
-  /** Starts the task of an `apptainer` command. */
-  startContainer?(caller: Task, request: GuestStart): Promise<{ readonly pid: number }>;
+  /** The task of an `apptainer` command of release 0.5.0. */
+  findContainer?(caller: Task, request: GuestStart): Promise<{ readonly pid: number }>;
   brake?(): Braking;
   /** Why a task is braked, if a person's disk limit is the cause. */
   brakeReasonOf?(task: Task): string | undefined;

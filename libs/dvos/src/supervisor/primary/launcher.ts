@@ -184,7 +184,6 @@ export class Launcher {
       environment: request.application ? (this.deps.spec().linux?.environment?.version ?? null) : undefined,
       siteApplication: request.siteApplication,
       applicationJob: request.applicationJob,
-      container: request.container,
       reservation: request.reservation,
       index: node.index,
       node: node.name,

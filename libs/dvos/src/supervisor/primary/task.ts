@@ -58,7 +58,6 @@ export interface TaskRequest
       | 'application'
       | 'siteApplication'
       | 'applicationJob'
-      | 'container'
       | 'reservation'
     > {
   /** Added to the default environment. */
@@ -185,11 +184,6 @@ export class Task {
     return reservation ? reservation.memoryMiB * 1_048_576 : this.memoryBytes;
   }
 
-  /** Of a job's container: the pid of its caller, on whose node it stays. */
-  get movesWith(): number | undefined {
-    return this.record.reservation && this.record.container?.caller;
-  }
-
   /** It could not resume with its DRVM, and waits in its checkpoint. */
   get isPostponed(): boolean {
     return this.record.suspended?.postponed !== undefined;
@@ -301,7 +295,6 @@ export class Task {
       ...(pinned !== undefined && { pinned }),
       ...(this.record.account && { account: this.record.account.name }),
       ...(job !== undefined && { job, reservedBytes: this.committedBytes }),
-      ...(this.movesWith !== undefined && !ending && { movesWith: this.movesWith, reservedBytes: 0 }),
       ...(checkpoints &&
         !ending && {
           checkpoints: {

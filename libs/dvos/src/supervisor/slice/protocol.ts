@@ -82,7 +82,7 @@ export const PeerMethods = {
   'home.foreignFiles': LinuxServices['home.foreignFiles'],
   'scratch.measure': LinuxServices['scratch.measure'],
   'container.import': LinuxServices['container.import'],
-  'container.unpack': LinuxServices['container.unpack'],
+  'container.enter': LinuxServices['container.enter'],
   'slice.freeze': LinuxServices['slice.freeze'],
   'slice.thaw': LinuxServices['slice.thaw'],
   'task.start': LinuxServices['task.start'],

@@ -213,7 +213,7 @@ export class Slice {
     servePeers(peers, 'home.deletedFiles', () => agent('home.deletedFiles', {}));
     servePeers(peers, 'home.foreignFiles', () => agent('home.foreignFiles', {}));
     servePeers(peers, 'container.import', (params) => agent('container.import', params, NO_TIMEOUT));
-    servePeers(peers, 'container.unpack', (params) => agent('container.unpack', params, NO_TIMEOUT));
+    servePeers(peers, 'container.enter', (params) => agent('container.enter', params, NO_TIMEOUT));
     servePeers(peers, 'scratch.measure', () => agent('scratch.measure', {}));
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
     servePeers(peers, 'slice.changeRoutes', (changes) => agent('slice.changeRoutes', changes));

@@ -110,6 +110,8 @@ export const TaskRecord = z.object({
   job: z.int().optional(),
   reservation: Reservation.optional(),
   container: TaskContainer.optional(),
+  /** The digests of the images that its containers may use. The pool keeps them. */
+  images: z.array(z.string()).optional(),
   /** While it waits in the job queue, on no node: before its start, or saved in this checkpoint. */
   queued: z.object({ checkpoint: z.uuid().optional() }).optional(),
   /** Its job's record stands for the events of its start and its regular end. */

@@ -9,12 +9,13 @@ import { unlessAborted } from '@drvs/drvmm-core/async';
 import { requireSiteFolder } from '../../../host/site-folders.js';
 import { replaceJson } from '../../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../../supervisor/host/spec.js';
+import type { ContainerRoot } from '../containers/container-mounts.js';
 import type { CpuBoost } from '../cpu-boost.js';
 import { ScratchDisks } from '../scratch-disks.js';
 import { drvmGidIn, idsOf } from '../site-accounts.js';
 import type { SliceResources } from '../slice-resources.js';
-import type { SiteAccess, SliceTasks } from '../slice-tasks.js';
-import type { Task } from '../task.js';
+import type { SliceTasks } from '../slice-tasks.js';
+import type { SiteAccess, Task } from '../task.js';
 import { type CheckpointFolder, type Runtime } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
@@ -128,8 +129,18 @@ export class CheckpointHost {
   }
 
   /** Before the pause, as it can take minutes. */
-  async unpack(container: TaskProfile['container']): Promise<void> {
-    if (container) await this.tasks.images.rootOf(container);
+  async unpack({ container, containers = [] }: TaskProfile): Promise<void> {
+    for (const image of container ? [container, ...containers] : containers)
+      await this.tasks.images.rootOf(image);
+  }
+
+  containersOf(pid: number): readonly ContainerRoot[] {
+    return this.tasks.get(pid).containerRoots;
+  }
+
+  async removeUnusedContainers(pid: number): Promise<void> {
+    if (this.containersOf(pid).length > 0)
+      await this.tasks.enqueue(pid, () => this.tasks.containers.removeUnused(this.tasks.get(pid)));
   }
 
   siteFoldersOf(pid: number): string[] {

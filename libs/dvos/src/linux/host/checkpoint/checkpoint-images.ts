@@ -29,10 +29,12 @@ export class CheckpointImages {
     return path === undefined ? Buffer.alloc(0) : readFileSync(path);
   }
 
-  /** The table of one of the task's namespaces, whose number is in the file's name. */
+  /** The table of one of the task's namespaces, whose number is in the file's name. Those of its containers have higher ones. */
   readOfNamespace(table: 'mountpoints' | 'timens'): Buffer {
     const pattern = new RegExp(`^${table}-\\d+\\.img$`);
-    const name = readdirSync(this.folder).find((each) => pattern.test(each));
+    const [name] = readdirSync(this.folder)
+      .filter((each) => pattern.test(each))
+      .sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
     return name === undefined ? Buffer.alloc(0) : this.read(name);
   }
 

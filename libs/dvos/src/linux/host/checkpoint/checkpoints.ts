@@ -136,6 +136,8 @@ export class Checkpoints {
         this.host.memoryOf(pid),
         this.host.identityOf(pid).container,
       );
+      await this.host.removeUnusedContainers(pid);
+      profile.containers = this.host.containersOf(pid).map(({ kind, digest }) => ({ kind, digest }));
       profile.folders = this.host.siteFoldersOf(pid);
       profile.canCopyFiles = mayStream;
       if (!mayStream && hasIdentityLibrary(pids))
@@ -240,7 +242,12 @@ export class Checkpoints {
         const obstacle = await olderTargetObstacle(folder.factsOf('dump') ?? {});
         if (obstacle !== undefined) throw pinnedError(obstacle);
       }
-      const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose, siteFolders);
+      const { holdsLocks } = await files.record(
+        this.host.processesOf(task.pid),
+        purpose,
+        siteFolders,
+        this.host.containersOf(task.pid),
+      );
       const freesLocks = holdsLocks && purpose === 'move';
       if (freesLocks && !areOthersFrozen)
         throw pinnedError('it holds a file lock that another task could take during the move', {
@@ -316,7 +323,7 @@ export class Checkpoints {
       const wanted = await requireCompatible(profile, await this.#nodeProfile());
       const memoryBytes = profile.memoryBytes + bytesOf(wanted);
       await this.host.requireSiteFolders(profile.folders ?? []);
-      await this.host.unpack(profile.container);
+      await this.host.unpack(profile);
       // A stored task may have filled a slice of this size, and in an empty slice a restore that runs out of memory harms no other.
       const isAlone = stateBytes !== undefined && !this.host.hasTasks && this.#arriving.size === 0;
       this.#requireMemory(id, memoryBytes + (isAlone ? 0 : RESTORE_OVERHEAD_BYTES));
@@ -402,6 +409,11 @@ export class Checkpoints {
     });
   }
 
+  isWorkingOn(task: Task): boolean {
+    const { store } = this.host;
+    return store.ids.some((id) => STEPS.some((step) => store.folder(id).containerIn(step) === task.id));
+  }
+
   /** For a task that is being removed, as CRIU may never notice. The task dies first, or it would run on. */
   killSteps(task: Task): void {
     for (const folder of this.host.store.ids.map((id) => this.host.store.folder(id))) {
@@ -485,9 +497,10 @@ export class Checkpoints {
       const replacedMiB = Math.ceil(
         Math.min(files.saved.deleted.replacedBytes, MAX_COPIED_BYTES) / 1_048_576,
       );
+      const containers = files.saved.findings?.containers?.roots;
       bundle = await this.host.prepareRestore(
         task,
-        { folders: files.saved.siteFolders, site, replacedMiB },
+        { folders: files.saved.siteFolders, site, replacedMiB, ...(containers && { containers }) },
         isReverting,
       );
     }

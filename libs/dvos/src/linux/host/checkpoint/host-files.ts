@@ -12,7 +12,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import { CheckpointImages } from './checkpoint-images.js';
 import { MAX_DELETED_FILE_BYTES } from './criu-programs.js';
 import { pinnedError } from './obstacles.js';
-import { ghostHeader, ghostName, namesOf, remappedFiles, withGhosts } from './shared-files.js';
+import { ghostHeader, ghostName, namesInTask, remappedFiles, withGhosts } from './shared-files.js';
 
 const MAX_CACHED_HASHES = 2 * MAX_COMPARED_FILES;
 const INDEX = 'host-files.json';
@@ -87,7 +87,9 @@ export class HostFileCopies {
     if (this.#images.readJson(INDEX) !== undefined) return true;
     const table = this.#images.read('files.img');
     const remapped = remappedFiles(table, this.#images.read(REMAPS));
-    const names = [...namesOf(table)].filter(([id]) => !remapped.some((file) => file.id === id));
+    const names = [...namesInTask(table, this.#images.readOfNamespace('mountpoints'))].filter(
+      ([id]) => !remapped.some((file) => file.id === id),
+    );
     const files: { path: string; status: Stats; fileIds: number[] }[] = [];
     for (const [path, entries] of Map.groupBy(names, ([, name]) => name)) {
       const status = wanted === undefined || wanted.includes(path) ? await statusOf(path) : null;

@@ -5,7 +5,7 @@
 import { readFile, readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type Localizable, msg } from '@drvs/contracts';
-import { IDENTITY_FOLDER, IDENTITY_LIBRARY } from '../identity-library.js';
+import { IDENTITY_FOLDER } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
 import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
 import { fieldOf } from './proc-fields.js';
@@ -23,7 +23,7 @@ const OWN_PROGRAM = /^\/\.drvs\/bin\/drvs-init$|^\/dev\/shm\/(#\d+|\.drvs-).* \(
  */
 const GO_SIGNALS = 0xffff_fffc_0440_0000n;
 /** Only the loader maps the library's data. A static program gets its code alone, at a move (native/host/injection.c). */
-const LOADED_LIBRARY = new RegExp(` rw-p .* ${IDENTITY_LIBRARY}$`, 'm');
+const LOADED_LIBRARY = new RegExp(` rw-p .* ${IDENTITY_FOLDER}/identity(-\\w+)?\\.so$`, 'm');
 const STANDARD_STREAM = /\/fd\/[012]$/;
 
 export interface IdentityChange {

@@ -3,6 +3,7 @@
 import { constants } from 'node:fs';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { FIRST_SITE_UID, LINUX_UIDS_PER_DRVM } from '@drvs/contracts';
+import { ContainerViews } from '../containers/container-mounts.js';
 import { HOME } from './shared-files.js';
 
 const DELETED = ' (deleted)';
@@ -17,7 +18,7 @@ const PRIVATE = /^\/(tmp(\/|$)|dev\/shm(\/|$)|memfd:)/;
 export const TMPFS_MAGIC = 0x0102_1994;
 
 export interface OpenFile {
-  /** As the task sees it. */
+  /** As the task sees it, also if a container has it under another path. */
   readonly path: string;
   /** The link in /proc that leads to it. */
   readonly link: string;
@@ -39,18 +40,24 @@ export interface OpenFile {
   readonly directoryOffset?: string;
 }
 
+type InTask = (path: string, mountId?: number) => string;
+
 /** Descriptors with a path, working directories, and the mappings in `/home` and `folders`. Processes may end meanwhile. */
 export async function openFilesOf(
   pids: readonly number[],
   folders: readonly string[] = [],
 ): Promise<OpenFile[]> {
   const files: OpenFile[] = [];
+  const views = new ContainerViews();
   for (const pid of pids) {
     const folder = `/proc/${pid}`;
-    const descriptors = (await readdir(`${folder}/fd`).catch(() => [])).map((fd) => descriptor(folder, fd));
+    const inTask: InTask = (path, mountId) => views.pathOf(pid, path, mountId);
+    const descriptors = (await readdir(`${folder}/fd`).catch(() => [])).map((fd) =>
+      descriptor(folder, fd, inTask),
+    );
     const others = [
-      linked(`${folder}/cwd`, { inode: '', isWritable: false }),
-      ...(await mappings(folder, ['/home', ...folders])),
+      linked(`${folder}/cwd`, { inode: '', isWritable: false }, inTask),
+      ...(await mappings(folder, ['/home', ...folders], inTask)),
     ];
     for (const file of await Promise.all([...descriptors, ...others])) if (file !== null) files.push(file);
   }
@@ -99,11 +106,12 @@ export async function processesOfUser(uid: number, except: readonly number[]): P
 async function linked(
   link: string,
   facts: Omit<OpenFile, 'path' | 'link' | 'isDeleted'>,
+  inTask: InTask = (path) => path,
 ): Promise<OpenFile | null> {
   const target = await readlink(link).catch(() => '');
   if (!target.startsWith('/')) return null;
   const path = target.endsWith(DELETED) ? target.slice(0, -DELETED.length) : target;
-  return { ...facts, link, path, isDeleted: isDeletedTarget(target) };
+  return { ...facts, link, path: inTask(path), isDeleted: isDeletedTarget(target) };
 }
 
 /** O_DIRECTORY is optional, and a restore drops it. Unlike `stat`, this lookup sends nothing to a file server that may hang. */
@@ -113,7 +121,7 @@ async function isDirectory(link: string, flags: number): Promise<boolean> {
   return (await readlink(`${link}/`).catch(({ code }: NodeJS.ErrnoException) => code)) === 'EINVAL';
 }
 
-async function descriptor(folder: string, fd: string): Promise<OpenFile | null> {
+async function descriptor(folder: string, fd: string, inTask: InTask): Promise<OpenFile | null> {
   const file = await linked(`${folder}/fd/${fd}`, { inode: '', isWritable: false });
   if (file === null) return null;
   const info = await readFile(`${folder}/fdinfo/${fd}`, 'utf8').catch(() => '');
@@ -121,6 +129,7 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
   const flags = Number.parseInt(field('flags') ?? '0', 8);
   return {
     ...file,
+    path: inTask(file.path, Number(field('mnt_id'))),
     inode: field('ino') ?? '',
     isWritable: (flags & ACCESS_MODE) !== constants.O_RDONLY,
     isReadWrite: (flags & ACCESS_MODE) === constants.O_RDWR,
@@ -133,19 +142,27 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
 }
 
 /** One of each file's private mappings, and of its shared ones. */
-async function mappings(folder: string, within: readonly string[]): Promise<Promise<OpenFile | null>[]> {
+async function mappings(
+  folder: string,
+  within: readonly string[],
+  inTask: InTask,
+): Promise<Promise<OpenFile | null>[]> {
   const maps = await readFile(`${folder}/maps`, 'utf8').catch(() => '');
   const lines = maps.matchAll(/^0*(\w+)-0*(\w+) .(.).(.) \S+ \S+ (\d+) +(\/.*)$/gm);
   const distinct = new Map(
     [...lines]
-      .filter((line) => isInAny(within, line[6]!))
+      .filter((line) => isInAny(within, inTask(line[6]!)))
       .map((line) => [`${line[4] === 's' && line[3]} ${line[5]} ${line[6]}`, line]),
   );
   return [...distinct.values()].map(([, start, end, write, kind, inode]) =>
-    linked(`${folder}/map_files/${start}-${end}`, {
-      inode: inode!,
-      isSharedMapping: kind === 's',
-      isWritable: kind === 's' && write === 'w',
-    }),
+    linked(
+      `${folder}/map_files/${start}-${end}`,
+      {
+        inode: inode!,
+        isSharedMapping: kind === 's',
+        isWritable: kind === 's' && write === 'w',
+      },
+      inTask,
+    ),
   );
 }

@@ -8,6 +8,7 @@ import { execute } from '../../../host/programs.js';
 import { hostsOfWritableFolders, siteMountOf } from '../../../host/site-folders.js';
 import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
+import { requireSameBinds } from './container-files.js';
 import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';
 import { type Home, viewOf } from './home-commands.js';
@@ -131,6 +132,7 @@ export class RestoredFiles {
   ): Promise<void> {
     const findings = this.saved.findings;
     if (findings === undefined) return;
+    if (findings.containers) requireSameBinds(pids, findings.containers.binds);
     const { purpose, unwatchedSinceMs, listings } = findings;
     const copied = new HomeProgramCopies(this.saved).usedPaths;
     const files = findings.files.filter(({ path }) => !copied.includes(path));

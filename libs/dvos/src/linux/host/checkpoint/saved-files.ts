@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { homeOf, siteFolderOf, TaskAccount } from '@drvs/contracts';
 import { z } from 'zod';
 import { hostMounts, isLocalFileSystem, mountOf } from '../../../host/mount-table.js';
+import { ContainerRoot } from '../containers/container-mounts.js';
 import { SiteAccount } from '../site-accounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
@@ -52,6 +53,8 @@ const Findings = z.object({
   listings: z.record(z.string(), z.string()).optional(),
   /** The folders above those that it has removed from its own file systems, and still uses. */
   privateFolders: z.array(z.string()).optional(),
+  /** The roots that it has mounted for containers, and their binds (container-files.ts). */
+  containers: z.object({ roots: z.array(ContainerRoot), binds: z.array(z.string()) }).optional(),
   /** The site's folders that it has mounted, and its open files in them. */
   site: z
     .object({

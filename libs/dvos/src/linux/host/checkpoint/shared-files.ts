@@ -23,7 +23,7 @@ import {
 
 export const HOME = '/home/';
 const FILE = { regular: 3, inotify: 13, unixSocket: 16 };
-const REGULAR = { id: 1, name: 6, mount: 7, size: 8, buildId: 11 };
+const REGULAR = { id: 1, name: 6, mount: 7, size: 8, mode: 10, buildId: 11 };
 const REMAP = { originalId: 1, remapId: 2, type: 3 };
 const [REMAP_LINKED, REMAP_GHOST] = [0, 1];
 const GHOST = { uid: 1, gid: 2, mode: 3 };
@@ -123,6 +123,40 @@ export function onMount(files: Buffer, ids: ReadonlySet<number>, mounts: Buffer,
   );
 }
 
+/** Without the files of its containers' images. @param mounts the task's table of mount points */
+export function namesInTask(files: Buffer, mounts: Buffer): Map<number, string> {
+  const own = new Set(entriesOf(mounts).map((mount) => 2 * integerIn(mount, MOUNT.id)));
+  const isOwn = (file: Message): boolean => own.size === 0 || own.has(integerIn(file, REGULAR.mount));
+  const kept = new Set(
+    filesOf(files, FILE.regular)
+      .filter(isOwn)
+      .map((file) => integerIn(file, REGULAR.id)),
+  );
+  return new Map([...namesOf(files)].filter(([id]) => kept.has(id)));
+}
+
+/** Gives regular files and FIFOs the paths and mounts that `locate` returns. A link that the dump has made follows its file. */
+export function relocated(
+  files: Buffer,
+  remaps: Buffer,
+  locate: (path: string, mountId: number) => { path: string; mount: { id: number } } | undefined,
+  { withFolders }: { withFolders: boolean },
+): Buffer {
+  const byId = new Map(filesOf(files, FILE.regular).map((file) => [integerIn(file, REGULAR.id), file]));
+  const originals = new Map(
+    remappedFiles(files, remaps).flatMap(({ id, remapId, link }) => (link ? [[remapId, byId.get(id)]] : [])),
+  );
+  const kinds = [constants.S_IFREG, constants.S_IFIFO, ...(withFolders ? [constants.S_IFDIR] : [])];
+  return editEntries(files, FILE.regular, (file) => {
+    const original = originals.get(integerIn(file, REGULAR.id)) ?? file;
+    if (!kinds.includes(integerIn(original, REGULAR.mode) & constants.S_IFMT)) return file;
+    const found = locate(textIn(file, REGULAR.name), integerIn(original, REGULAR.mount) / 2);
+    return found
+      ? withValues(file, { [REGULAR.name]: found.path, [REGULAR.mount]: 2 * found.mount.id })
+      : file;
+  });
+}
+
 /** The files that a restore opens by the name that the task knows, and those that it opens by a link that the dump has made. */
 export function reopenedNames(files: Buffer, remaps: Buffer): { direct: string[]; links: string[] } {
   const all = entriesOf(remaps);
@@ -161,6 +195,12 @@ export const withoutSocketFiles = (files: Buffer): Buffer =>
     const rest = socket.filter(({ number }) => !ofFile.includes(number));
     return withValues(rest, { [SOCKET.name]: `\0${hash('sha256', pathOf(socket))}` });
   });
+
+/** The Unix sockets that are bound to a path. */
+export const socketsOf = (files: Buffer): { path: string; mountId: number }[] =>
+  filesOf(files, FILE.unixSocket)
+    .filter((socket) => pathOf(socket) !== '')
+    .map((socket) => ({ path: pathOf(socket), mountId: integerIn(socket, SOCKET.mount) / 2 }));
 
 /** The paths that Unix sockets are bound to. */
 export function socketPaths(files: Buffer, folders: readonly string[] = ['/home']): string[] {

@@ -4,9 +4,11 @@ import { dirname } from 'node:path';
 import { homeOf, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
+import type { ContainerRoot } from '../containers/container-mounts.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
+import { removedBindObstacle, renamedBindsOf, useTaskPaths } from './container-files.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { identityObstacle, identityRisk } from './identity-risks.js';
@@ -63,6 +65,7 @@ export async function requireSavableFiles(
   const obstacle =
     directoryObstacle(files) ??
     walkObstacle((await walkedFiles(copied))[0]?.path) ??
+    removedBindObstacle(pids) ??
     leaseObstacle(files) ??
     unnamedFileObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
@@ -97,6 +100,7 @@ export class SourceFiles {
     pids: readonly number[],
     purpose: Purpose,
     siteFolders: string[],
+    roots: readonly ContainerRoot[] = [],
   ): Promise<{ holdsLocks: boolean }> {
     const known = this.saved.findings;
     if (known !== undefined) return known;
@@ -105,6 +109,7 @@ export class SourceFiles {
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
     findings.site = await this.#examineSite(files, siteFolders);
+    if (roots.length > 0) findings.containers = { roots: [...roots], binds: renamedBindsOf(pids) };
     // Last, because an NFS client writes back the files that are examined.
     if (purpose === 'checkpoint') findings.ranOnAt = await poolTime(this.home.poolFolder);
     this.saved.record(findings);
@@ -113,7 +118,8 @@ export class SourceFiles {
   }
 
   async #examine(pids: readonly number[], open: readonly OpenFile[], purpose: Purpose): Promise<Findings> {
-    const { direct, links } = reopenedNames(this.saved.table, this.saved.images.read('remap-fpath.img'));
+    const table = useTaskPaths(this.saved.images, pids);
+    const { direct, links } = reopenedNames(table, this.saved.images.read('remap-fpath.img'));
     // CRIU removes its link as soon as the task runs on.
     if (purpose === 'checkpoint' && links.length > 0)
       throw pinnedError('it has a removed hard link of a file in /home open; close that file');

@@ -11,6 +11,7 @@ import {
   type TaskProfile,
 } from '@drvs/contracts';
 import { hasSoftDirty } from '../../../host/soft-dirty.js';
+import { ContainerViews } from '../containers/container-mounts.js';
 import { measuredCpu, requireSavableRegisters } from './cpu-profile.js';
 import {
   bytesOf,
@@ -49,6 +50,7 @@ export async function taskProfile(
   await requireSavableRegisters(node, pids);
   const paths = new Set<string>();
   const sizes: number[] = [];
+  const views = new ContainerViews();
   let canPreCopy = hasSoftDirty();
   for (const pid of pids.toSorted((a, b) => a - b)) {
     const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
@@ -56,8 +58,12 @@ export async function taskProfile(
     const open = await filesOf(pid);
     // Some garbage collectors use the soft-dirty bits themselves. They and CRIU would each clear the other's.
     canPreCopy &&= !open.some((path) => /^\/proc\/.*\/(clear_refs|pagemap)$/.test(path));
+    const view = views.of(pid);
+    const inTask = view
+      ? open.flatMap((path) => (path.startsWith('/') && view.locate(path)?.path) || [])
+      : open;
     if (node.image === HOST_IMAGE && !container)
-      for (const path of open) if (path.startsWith('/usr/')) paths.add(path);
+      for (const path of inTask) if (path.startsWith('/usr/')) paths.add(path);
   }
   const files: TaskProfile['files'] = [];
   for (const path of [...paths].slice(0, MAX_COMPARED_FILES)) {

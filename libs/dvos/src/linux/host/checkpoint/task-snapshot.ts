@@ -4,8 +4,10 @@
  * snapshot-comparison.ts lists what may differ.
  */
 import { constants, readdirSync, readFileSync, readlinkSync, statfsSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
 import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { z } from 'zod';
+import { ContainerViews } from '../containers/container-mounts.js';
 import { heldLocks } from './file-locks.js';
 import { isDeletedTarget, isPrivate, TMPFS_MAGIC } from './open-files.js';
 import { fieldOf } from './proc-fields.js';
@@ -94,6 +96,7 @@ class SnapshotReader {
   readonly #groups = new Map<number, number>();
   /** Pipes, sockets and mapped files may get new inodes, so each is named after the first place that has it. */
   readonly #firstHolders = new Map<string, string>();
+  readonly #views = new ContainerViews();
   readonly #firstId: number;
   #turnEndsMs = performance.now() + TURN_MS;
 
@@ -176,7 +179,9 @@ class SnapshotReader {
   }
 
   #descriptor(folder: string, pid: number, fd: string): string {
-    const [target, info] = [readlinkSync(`${folder}/fd/${fd}`), read(`${folder}/fdinfo/${fd}`)];
+    const info = read(`${folder}/fdinfo/${fd}`);
+    const [hostPid, mountId] = [Number(basename(folder)), Number(fieldOf(info, 'mnt_id'))];
+    const target = this.#views.pathOf(hostPid, readlinkSync(`${folder}/fd/${fd}`), mountId);
     this.locks.push(...heldLocks(pid, fd, info));
     const kind = /^(pipe|socket):/.exec(target)?.[1];
     if (kind && !this.#firstHolders.has(target)) this.#firstHolders.set(target, `${kind} ${pid}/${fd}`);

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chown, mkdir, readdir, rename, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError, MAX_IMAGE_FILES, msg, type TaskContainer } from '@drvs/contracts';
+import { type ContainerImage, DrvsError, MAX_IMAGE_FILES, msg } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { fitsShare, withReserve } from '../../../driver/fair-share.js';
 import { removeFolder } from '../../../host/images/child.js';
@@ -30,6 +30,7 @@ const MIN_CACHE_GIB = 4;
 const RESERVE_BYTES = GIB;
 /** A task that has just asked for a copy is about to start. */
 const PROTECTED_SECONDS = 300;
+const MARK_EVERY_MS = 30_000;
 const MAX_KNOWN_FILES = 1_000;
 const WORK_TIMEOUT_MS = 3_600_000;
 
@@ -64,8 +65,8 @@ interface Copy {
 }
 
 export class ContainerImages {
-  /** Digests, by the identity and version of a file. */
-  readonly #known = new Map<string, string>();
+  /** Digests, by the identity and version of a file, and when the pool's copy was last marked as used. */
+  readonly #known = new Map<string, { hex: string; markedAtMs: number }>();
   readonly #queue = new KeyedQueue<string>();
 
   constructor(
@@ -84,7 +85,9 @@ export class ContainerImages {
     });
     const hex = await this.#queue.run(version, async () => {
       const bytes = Number.parseInt(version, 10);
-      const hex = this.#known.get(version) ?? (await this.#digestOf(reader, bytes));
+      const [known, nowMs] = [this.#known.get(version), Date.now()];
+      if (known && Math.abs(nowMs - known.markedAtMs) < MARK_EVERY_MS) return known.hex;
+      const hex = known?.hex ?? (await this.#digestOf(reader, bytes));
       if ((await this.#inPool(HAS_COPY, hex)) === '') {
         const uid = task.identity.account?.uid;
         await this.#makeRoom(bytes, keep, uid);
@@ -92,14 +95,14 @@ export class ContainerImages {
         if (uid !== undefined) await this.#inPool(CHARGE, hex, String(uid));
       }
       if (this.#known.size >= MAX_KNOWN_FILES) this.#known.clear();
-      this.#known.set(version, hex);
+      this.#known.set(version, { hex, markedAtMs: nowMs });
       return hex;
     });
     return { digest: `sha256:${hex}` };
   }
 
   /** Unpacks the image at its first use on this node. @throws DrvsError */
-  async rootOf({ kind, digest }: Pick<TaskContainer, 'kind' | 'digest'>): Promise<string> {
+  async rootOf({ kind, digest }: ContainerImage): Promise<string> {
     if (kind === 'image') {
       const { spec, node } = this.slice;
       if (spec.linux!.images?.some((image) => image.digest === digest)) return node.images.rootOf(digest);
@@ -126,16 +129,15 @@ export class ContainerImages {
     return join(this.slice.node.containersFolder, this.slice.drvmId);
   }
 
-  async #readerOf({ identity, site, group }: Task, path: string): Promise<string[]> {
+  async #readerOf({ identity, site, initPid }: Task, path: string): Promise<string[]> {
     const { uid, gid, groups } = hostIdsOf({
       uid: hostUid(this.slice.spec),
       account: identity.account,
       site,
     });
-    const [pid] = group.pids().sort((a, b) => a - b);
     return [
       join(await hostProgramFolder(), 'drvs-read-as'),
-      `/proc/${pid}/root`,
+      `/proc/${initPid}/root`,
       [uid, gid, ...groups].join(),
       path,
     ];
@@ -196,7 +198,9 @@ export class ContainerImages {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
     const kept = [
       ...copies.map((each) => each.hex),
-      ...this.tasks().flatMap(({ identity: { container } }) => (container ? hexOf(container.digest) : [])),
+      ...this.tasks()
+        .flatMap(({ identity, containerRoots }) => [identity.container ?? [], containerRoots].flat())
+        .map(({ digest }) => hexOf(digest)),
     ];
     for (const name of await readdir(this.#folder))
       if (!kept.includes(name)) await removeFolder(join(this.#folder, name));
