@@ -45,6 +45,8 @@ int64_t now_ms(void);
 
 /* system.c */
 enum { EXIT_OWN_FAILURE = 125 };
+/* From SIGTERM to SIGKILL for the processes of a job, as in Slurm's default. */
+enum { KILL_WAIT_MS = 30000 };
 _Noreturn void fail(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool is_transient(ssize_t result);
 void close_fd(int *fd);

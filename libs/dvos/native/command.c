@@ -12,6 +12,8 @@ static enum { WAITING, RUNNING, GRACE, DRAINING, ENDED } phase;
 static pid_t pid, helper;
 static int status, signal_fd;
 static bool is_stopped, has_children, is_terminating, is_killed, is_ssh_step;
+/* The command is a job's script, whose remaining steps get SIGTERM before SIGKILL. */
+static bool owes_warning;
 static int64_t grace_end_ms;
 /* The child writes errno here if it cannot execute the command. */
 static int report_fd = -1;
@@ -112,7 +114,7 @@ static void reap(void *unused) {
   (void)unused;
   struct signalfd_siginfo signal;
   while (read(signal_fd, &signal, sizeof signal) > 0) {
-    if ((int)signal.ssi_signo == SIGHELPER && signal.ssi_code == SI_QUEUE) helper = signal.ssi_int;
+    if ((int)signal.ssi_signo == SIGHELPER && signal.ssi_code == SI_QUEUE) owes_warning = (helper = signal.ssi_int) > 0;
   }
   pid_t child;
   int new_status;
@@ -140,6 +142,12 @@ void command_watch(void) {
   }
   if (phase == GRACE) {
     if (has_children && is_terminating) return;
+    if (has_children && owes_warning && now_ms() >= grace_end_ms) {
+      owes_warning = false;
+      signal_all(SIGTERM);
+      signal_all(SIGCONT);
+      grace_end_ms = now_ms() + KILL_WAIT_MS;
+    }
     if (has_children && now_ms() < grace_end_ms) return loop_wake_at(grace_end_ms);
     if (has_children) signal_all(SIGKILL);
     phase = DRAINING;

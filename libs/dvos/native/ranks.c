@@ -34,6 +34,9 @@ static uint64_t input_end;
 
 #define EACH(rank) (Rank *rank = ranks; rank < top; rank++)
 
+/* `--kill-on-bad-exit`: when the ranks that have outlived SIGTERM get SIGKILL. 0: none has failed. */
+static int64_t kill_at_ms;
+
 void ranks_kill_on_failure(void) { kills_on_failure = true; }
 
 void ranks_limit_wait(int seconds) { wait_ms = 1000LL * seconds; }
@@ -192,8 +195,17 @@ static void take_signal(void *unused) {
     rank->pid = 0;
     running--;
     rank->status = mpi_rank_ended(rank - ranks, rank->status);
-    if (rank->status != 0 && kills_on_failure) ranks_signal(SIGKILL, true);
+    if (rank->status == 0 || !kills_on_failure || kill_at_ms) continue;
+    kill_at_ms = now_ms() + KILL_WAIT_MS;
+    ranks_signal(SIGTERM, true);
+    ranks_signal(SIGCONT, true);
   }
+}
+
+static void watch_kill_wait(void) {
+  if (!kill_at_ms) return;
+  if (now_ms() < kill_at_ms) loop_wake_at(kill_at_ms);
+  else ranks_signal(SIGKILL, true);
 }
 
 static void watch_wait_limit(void) {
@@ -212,6 +224,7 @@ const char *ranks_watch(void) {
     bool may_kill = ranks->outputs->label;
     if (mpi_watch(may_kill) && may_kill) ranks_signal(SIGKILL, true);
     watch_wait_limit();
+    watch_kill_wait();
     watch_input();
     loop_watch(signal_fd, POLLIN, take_signal, NULL);
     for EACH(rank) {

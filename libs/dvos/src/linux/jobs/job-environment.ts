@@ -3,7 +3,7 @@
 import { resolve } from 'node:path/posix';
 import { TASK_UID, taskAddress } from '@drvs/contracts';
 import type { JobDeps } from './job-deps.js';
-import { hostOf, type Job, type Submission } from './job-record.js';
+import { hostOf, type Job, qosOf, type Submission } from './job-record.js';
 import { formatCounts, formatHosts } from './ranges.js';
 
 export const PARTITION = 'main';
@@ -19,12 +19,26 @@ export const definedOf = (
     Object.entries(variables).flatMap(([name, value]) => (value === undefined ? [] : [[name, `${value}`]])),
   );
 
+/**
+ * By part, how many ranks `mpirun` starts by default. A job that has not stated a number gets as many as fit its CPUs.
+ * @param stated the variables that repeat the job's options
+ */
+export function slotsOfParts(job: Job, stated: Readonly<Record<string, string>> | undefined): number[] {
+  return job.run!.parts.map(({ ranks, cpus }) =>
+    stated === undefined || 'SLURM_NTASKS' in stated
+      ? ranks
+      : Math.max(ranks, Math.floor(cpus / (Number(stated.SLURM_CPUS_PER_TASK) || 1))),
+  );
+}
+
 /** Its nodes are the host names of its tasks, which stay valid when those move. */
 export function jobEnvironment(
   { jobs, table, spec }: JobDeps<'table' | 'spec'>,
   job: Job,
+  stated?: Readonly<Record<string, string>>,
 ): Record<string, string> {
-  const { array, request, partition = PARTITION, account, owner } = jobs.table.submissionOf(job);
+  const submission = jobs.table.submissionOf(job);
+  const { array, request, partition = PARTITION, account, owner } = submission;
   const { parts, key, startedAt } = job.run!;
   const startSeconds = Math.floor(startedAt / 1_000);
   const hosts = formatHosts(parts.map(hostOf));
@@ -34,6 +48,8 @@ export function jobEnvironment(
     SLURM_JOB_NAME: job.name,
     SLURM_JOB_USER: owner?.name ?? TASK_USER,
     SLURM_JOB_UID: owner?.uid ?? TASK_UID,
+    SLURM_JOB_GID: owner?.gid ?? TASK_UID,
+    SLURM_JOB_QOS: qosOf(submission),
     SLURM_JOB_PARTITION: partition,
     SLURM_JOB_ACCOUNT: account,
     SLURM_JOB_START_TIME: startSeconds,
@@ -44,7 +60,7 @@ export function jobEnvironment(
     SLURM_JOB_NUM_NODES: parts.length,
     SLURM_NNODES: parts.length,
     SLURM_JOB_CPUS_PER_NODE: formatCounts(parts.map(({ cpus }) => cpus)),
-    SLURM_TASKS_PER_NODE: formatCounts(parts.map(({ ranks }) => ranks)),
+    SLURM_TASKS_PER_NODE: formatCounts(slotsOfParts(job, stated)),
     SLURM_MEM_PER_NODE: request.memoryPerCpuMiB ? undefined : parts[0]!.memoryMiB,
     SLURM_MEM_PER_CPU: request.memoryPerCpuMiB,
     SLURM_RESTART_COUNT: job.restarts,

@@ -87,6 +87,9 @@ const Step = z.object({
   /** By part: the numbers of its own GPUs. Without this, it sees all of the job's. */
   gpus: z.array(z.array(z.int())).optional(),
   gpusPerRank: z.int().optional(),
+  /** What it has asked for on each part, or for each CPU. With neither, it shares the job's memory and holds none. */
+  memoryMiB: z.int().optional(),
+  memoryPerCpuMiB: z.int().optional(),
   isOverlapping: z.boolean(),
   /** Release 0.5.0 or an earlier one has started its ranks through `mpirun`. */
   isMpi: z.boolean(),

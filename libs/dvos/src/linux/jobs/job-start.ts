@@ -11,7 +11,14 @@ import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { type CapacityDeps, jobSlices, misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { endJob } from './job-end.js';
-import { definedOf, earlierRunSuffix, filesOf, jobEnvironment, partEnvironment } from './job-environment.js';
+import {
+  definedOf,
+  earlierRunSuffix,
+  filesOf,
+  jobEnvironment,
+  partEnvironment,
+  slotsOfParts,
+} from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
 import { holdForOwner, hostOf, type Job } from './job-record.js';
@@ -149,7 +156,9 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
   const submission = deps.jobs.table.submissionOf(job);
   const { stdin, stdout, stderr } = filesOf(job, submission)!;
   const mode = submission.openMode === 'append' ? 'a' : job.restarts ? `k${earlierRunSuffix(job)}` : 't';
-  const hosts = job.run!.parts.map((part) => `${hostOf(part)} slots=${part.ranks}\n`).join('');
+  const stated = submission.isResized ? undefined : command.env;
+  const slots = slotsOfParts(job, stated);
+  const hosts = job.run!.parts.map((part, position) => `${hostOf(part)} slots=${slots[position]}\n`).join('');
   const actions = [
     createFile(SCRIPT, Buffer.from(script, 'base64')),
     createFile(HOST_FILE, Buffer.from(hosts)),
@@ -161,7 +170,7 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
   const env = definedOf({
     ...command.env,
     ...jobLauncherEnvironment(command.env, HOST_FILE),
-    ...jobEnvironment(deps, job),
+    ...jobEnvironment(deps, job, stated),
     ...(submission.isResized && {
       SLURM_NTASKS: ranks,
       SLURM_NPROCS: ranks,

@@ -27,7 +27,7 @@ import {
 import { type JobSaves, queueSaved } from './job-save.js';
 import type { JobTable } from './job-table.js';
 import { measure, tasksOf } from './job-tasks.js';
-import { enforceStepLimits, runningSteps, signalStep } from './steps.js';
+import { enforceStepLimits, runningSteps, signalStep, worstStepOf } from './steps.js';
 
 /** From SIGTERM to SIGKILL, as in Slurm's default. */
 export const KILL_WAIT_MS = 30_000;
@@ -73,7 +73,9 @@ export class Runs {
   endStep(job: Job, step: Step, exit: Exit): void {
     const run = job.run!;
     Object.assign(step, { exit, endedAt: Date.now(), signals: [] });
-    const forgotten = run.steps.filter((each) => each.exit).slice(0, -MAX_ENDED_STEPS);
+    // `sacct` derives an exit code from the worst.
+    const worst = worstStepOf(job);
+    const forgotten = run.steps.filter((each) => each.exit && each !== worst).slice(0, 1 - MAX_ENDED_STEPS);
     run.steps = run.steps.filter((each) => !forgotten.includes(each));
     if (step.token === this.table.submissionOf(job).requestKey) {
       run.exit = exit;

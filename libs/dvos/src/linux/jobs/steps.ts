@@ -16,6 +16,9 @@ export interface StepRequest {
   /** With neither, it shares all of the job's GPUs. */
   gpusPerPart?: number;
   gpusPerRank?: number;
+  /** With neither, it holds none of the job's memory. */
+  memoryMiB?: number;
+  memoryPerCpuMiB?: number;
   /** The positions of the job's parts that it may use. */
   candidates: readonly number[];
   minParts: number;
@@ -28,9 +31,24 @@ export interface StepRequest {
 export const runningSteps = ({ run }: Job): Step[] =>
   run?.steps.filter(({ number, exit }) => number !== undefined && !exit) ?? [];
 
+/** The CPUs that a step may use on a part of its job. */
+export function cpusOfStep(job: Job, { ranks, cpusPerRank, threads }: Step, part: number): number {
+  const { cpus } = job.run!.parts[part]!;
+  return ranks[part] && (threads ? cpus : Math.min(cpus, ranks[part] * cpusPerRank));
+}
+
+/** The step with the highest exit code, or else the highest signal. */
+export const worstStepOf = ({ run }: Job): Step | undefined =>
+  run?.steps
+    .filter(({ number, exit }) => number !== undefined && exit)
+    .sort((a, b) => b.exit!.code - a.exit!.code || b.exit!.signal - a.exit!.signal)[0];
+
 /** What a part of the job has for a step. */
 export interface StepRoom {
   readonly cpus: number;
+  readonly memoryMiB: number;
+  /** How many steps run there. */
+  readonly steps: number;
   /** Their numbers, those that fewest steps use first. */
   readonly gpus: readonly number[];
 }
@@ -39,10 +57,15 @@ export interface StepRoom {
 export function roomsOf(job: Job, isOverlapping: boolean): StepRoom[] {
   const running = runningSteps(job);
   const holders = isOverlapping ? [] : running.filter((step) => !step.isOverlapping);
-  return job.run!.parts.map(({ cpus, gpus }, part) => {
+  return job.run!.parts.map(({ cpus, memoryMiB, gpus }, part) => {
     const usersOf = (gpu: number, steps: Step[]): number =>
       steps.filter((step) => step.gpus?.[part]?.includes(gpu)).length;
+    const heldMiB = (step: Step): number =>
+      step.ranks[part]! &&
+      (step.memoryMiB ?? (step.memoryPerCpuMiB ?? 0) * step.ranks[part]! * step.cpusPerRank);
     return {
+      memoryMiB: holders.reduce((free, step) => free - heldMiB(step), memoryMiB),
+      steps: running.filter((step) => step.ranks[part]! > 0).length,
       cpus: holders.reduce((free, step) => free - step.ranks[part]! * step.cpusPerRank, cpus),
       gpus: Array.from({ length: gpus }, (_, gpu) => gpu)
         .filter((gpu) => usersOf(gpu, holders) === 0)
@@ -53,10 +76,13 @@ export function roomsOf(job: Job, isOverlapping: boolean): StepRoom[] {
 
 /** What a step gets of the rooms in which `placeStep` has put its ranks. */
 export function allotmentOf(
-  { cpusPerRank, usesAllCpus, gpusPerPart, gpusPerRank }: StepRequest,
+  { cpusPerRank, usesAllCpus, gpusPerPart, gpusPerRank, memoryMiB, memoryPerCpuMiB }: StepRequest,
   rooms: readonly StepRoom[],
   ranks: number[],
-): Pick<Step, 'ranks' | 'cpusPerRank' | 'threads' | 'gpus' | 'gpusPerRank'> {
+): Pick<
+  Step,
+  'ranks' | 'cpusPerRank' | 'threads' | 'gpus' | 'gpusPerRank' | 'memoryMiB' | 'memoryPerCpuMiB'
+> {
   const threadsOn = ({ cpus }: StepRoom, part: number): number =>
     Math.max(cpusPerRank, Math.floor(cpus / (ranks[part] || 1)));
   const gpusOn = ({ gpus }: StepRoom, part: number): number[] =>
@@ -67,15 +93,25 @@ export function allotmentOf(
     threads: usesAllCpus ? rooms.map(threadsOn) : undefined,
     gpus: (gpusPerPart ?? gpusPerRank) === undefined ? undefined : rooms.map(gpusOn),
     gpusPerRank,
+    memoryMiB,
+    memoryPerCpuMiB,
   };
 }
 
-/** Spreads the ranks evenly over the parts with most room. @returns their number by part; null if they do not fit */
+/** Spreads the ranks evenly over the parts with most room, and then with fewest steps. @returns their number by part; null if they do not fit */
 export function placeStep(request: StepRequest, rooms: readonly StepRoom[]): number[] | null {
-  const { maxRanksPerPart, cpusPerRank, gpusPerPart = 0, gpusPerRank } = request;
+  const {
+    maxRanksPerPart,
+    cpusPerRank,
+    gpusPerPart = 0,
+    gpusPerRank,
+    memoryMiB = 0,
+    memoryPerCpuMiB,
+  } = request;
   const room = (part: number): number => {
-    const { cpus, gpus } = rooms[part]!;
-    if (gpus.length < gpusPerPart) return 0;
+    const { cpus: freeCpus, memoryMiB: freeMiB, gpus } = rooms[part]!;
+    if (gpus.length < gpusPerPart || freeMiB < memoryMiB) return 0;
+    const cpus = memoryPerCpuMiB ? Math.min(freeCpus, freeMiB / memoryPerCpuMiB) : freeCpus;
     return Math.floor(
       Math.min(maxRanksPerPart, cpus / cpusPerRank, gpusPerRank ? gpus.length / gpusPerRank : cpus),
     );
@@ -86,7 +122,7 @@ export function placeStep(request: StepRequest, rooms: readonly StepRoom[]): num
   }
   const parts = request.candidates
     .filter((part) => room(part) > 0)
-    .sort((a, b) => room(b) - room(a))
+    .sort((a, b) => room(b) - room(a) || rooms[a]!.steps - rooms[b]!.steps)
     .slice(0, request.maxParts);
   if (parts.length < request.minParts || parts.reduce((sum, part) => sum + room(part), 0) < request.ranks)
     return null;

@@ -5,10 +5,11 @@ import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { Exit, elapsedMsOf, qosOf, type Step, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { formatHosts } from '../jobs/ranges.js';
+import { cpusOfStep, worstStepOf } from '../jobs/steps.js';
 import { formatDuration, formatInstant } from '../jobs/times.js';
 import { formatMiB } from './columns.js';
 import { exitTextOf, Listed, priorityOf, reasonOf, uidOf } from './job-selection.js';
-import { eligibleOf, nameOf, tresOf } from './squeue-fields.js';
+import { eligibleOf, formatTres, nameOf, tresOf } from './squeue-fields.js';
 import { tableFields } from './tables.js';
 
 /** A job, its script, or a step. */
@@ -30,10 +31,22 @@ export function secondsOf(row: Row): number {
   return Math.floor((step ? (step.endedAt ?? Date.now()) - step.startedAt : elapsedMsOf(row.job)) / 1_000);
 }
 
-function cpusOf({ job, submission, step }: Row): number {
-  if (step === 'batch') return job.run!.parts[0]!.cpus;
-  return step ? ranksOf(step) * step.cpusPerRank : sizeOf(job, submission).cpus;
+/** A step that has asked for no memory or GPUs has those of its job. */
+function sizeOfRow({ job, submission, step }: Row): ReturnType<typeof sizeOf> {
+  if (!step) return sizeOf(job, submission);
+  const parts = job.run!.parts.flatMap((part, position) => {
+    if (step === 'batch') return position === 0 ? part : [];
+    const cpus = cpusOfStep(job, step, position);
+    const perCpuMiB = step.memoryPerCpuMiB ?? submission.request.memoryPerCpuMiB;
+    const askedMiB = step.memoryMiB ?? (perCpuMiB ?? 0) * cpus;
+    const memoryMiB = Math.min(part.memoryMiB, askedMiB || part.memoryMiB);
+    return cpus > 0 ? { ...part, cpus, memoryMiB, gpus: step.gpus?.[position]?.length ?? part.gpus } : [];
+  });
+  return sizeOf({ run: { ...job.run!, parts } }, submission);
 }
+
+const cpusOf = (row: Row): number => sizeOfRow(row).cpus;
+const exitText = (exit: Exit | undefined): string => `${exit?.code ?? 0}:${exit?.signal ?? 0}`;
 
 function partsOf({ job, step }: Row): { node: string }[] {
   return job.run!.parts.filter((_, position) =>
@@ -52,7 +65,7 @@ function stateOf({ job: { state, run }, step }: Row): string {
 
 function exitOf(row: Row): string {
   const step = stepOf(row);
-  if (step) return `${step.exit?.code ?? 0}:${step.exit?.signal ?? 0}`;
+  if (step) return exitText(step.exit);
   return !row.step && ['CANCELLED', 'TIMEOUT'].includes(row.job.state) ? '0:0' : exitTextOf(row.job);
 }
 
@@ -72,7 +85,7 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ['Account', ({ submission }) => submission.account ?? ''],
   ['AllocCPUS', cpusOf],
   ['AllocNodes', (row) => (row.step ? partsOf(row).length : (row.job.run?.parts.length ?? 0))],
-  ['AllocTRES', ofJob((row) => row.job.run && tresOf(row))],
+  ['AllocTRES', (row) => (row.job.run ? formatTres(sizeOfRow(row)) : '')],
   ['Comment', ofJob(({ job }) => job.comment)],
   ['CPUTime', (row) => formatDuration(secondsOf(row) * cpusOf(row))],
   ['CPUTimeRAW', (row) => secondsOf(row) * cpusOf(row)],
@@ -116,7 +129,7 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ['WorkDir', ofJob(({ submission }) => submission.cwd)],
   ['AdminComment', ofJob(({ submission }) => submission.notices?.join('; '))],
   ['Cluster', ({ cluster }) => cluster],
-  ['DerivedExitCode', ofJob(() => '0:0')],
+  ['DerivedExitCode', ofJob(({ job }) => exitText(worstStepOf(job)?.exit))],
   ['Eligible', (row) => formatInstant(row.step ? (stepOf(row) ?? row.job.run)?.startedAt : eligibleOf(row))],
   ['GID', ofJob(() => TASK_UID)],
   ['Group', ofJob(() => TASK_USER)],

@@ -9,7 +9,7 @@ import type { Dependency, Submission } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { parseDuration, parseInstant } from '../jobs/times.js';
 import type { Invocation, SlurmDeps } from './invocation.js';
-import { applyTresPerTask, REQUEST_OPTIONS, requestOf } from './job-request.js';
+import { applyTresPerTask, parseMiB, REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 
 /** They describe another site, or hardware that a slice does not choose. */
@@ -161,6 +161,8 @@ export const optionEnvironment = (
     SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),
     SLURM_NTASKS_PER_GPU: options.get('ntasks-per-gpu'),
     SLURM_CPUS_PER_GPU: options.get('cpus-per-gpu'),
+    SLURM_MEM_PER_GPU: parsed(options, 'mem-per-gpu', parseMiB),
+    SLURM_JOB_DEPENDENCY: options.get('dependency'),
     SLURM_GPUS: options.get('gpus'),
     SLURM_GPUS_PER_NODE: options.get('gpus-per-node'),
     SLURM_GPUS_PER_TASK: options.get('gpus-per-task'),

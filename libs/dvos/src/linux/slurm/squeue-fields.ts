@@ -143,6 +143,9 @@ export const eligibleOf = ({ job, submission }: Listed): number | undefined =>
   job.isHeld ? undefined : (job.notBefore ?? submission.at);
 
 export function tresOf({ job, submission }: Listed): string {
-  const { cpus, gpus, memoryMiB, parts } = sizeOf(job, submission);
+  return formatTres(sizeOf(job, submission));
+}
+
+export function formatTres({ cpus, gpus, memoryMiB, parts }: ReturnType<typeof sizeOf>): string {
   return `cpu=${cpus},${gpus ? `gres/gpu=${gpus},` : ''}mem=${formatMiB(memoryMiB)},node=${parts}`;
 }

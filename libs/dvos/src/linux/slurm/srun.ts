@@ -42,7 +42,16 @@ const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', `n
   exitCode: 255,
 });
 /** When `srun` asks for a job of its own, these describe that job, and its step has all of it. */
-const OF_ALLOCATION = ['exclusive', 'gres', 'gpus', 'gpus-per-node'];
+const OF_ALLOCATION = ['exclusive', 'gres', 'gpus', 'gpus-per-node', 'mem', 'mem-per-cpu'];
+/** The options that these variables give, unless the command line has them. */
+const VARIABLES = {
+  label: 'SLURM_LABELIO',
+  'cpus-per-task': 'SRUN_CPUS_PER_TASK',
+  exact: 'SLURM_EXACT',
+  export: 'SLURM_EXPORT_ENV',
+  overcommit: 'SLURM_OVERCOMMIT',
+  unbuffered: 'SLURM_UNBUFFEREDIO',
+};
 const MAX_RUNNING_STEPS = 256;
 const ANNOUNCE_WAIT_MS = 500;
 
@@ -52,6 +61,10 @@ export const srun: SlurmCommand = async (deps, invocation) => {
     return { lines: ['MPI plugin types are...', '\tnone', '\tpmi2', '\tpmix'] };
   if (command.length === 0) throw new JobError('No command given to execute.', { prefix: 'NAME: fatal: ' });
   requireUnicode(invocation.args);
+  for (const [name, variable] of Object.entries(VARIABLES)) {
+    const value = invocation.env[variable];
+    if (value && !options.has(name)) options.set(name, value);
+  }
   const id = options.get('jobid') ?? invocation.env.SLURM_JOB_ID;
   const isMpi = servesMpi(options, invocation);
   const hosts = await useHostFile(options, invocation);
@@ -88,7 +101,7 @@ export const salloc: SlurmCommand = async (deps, invocation) => {
   const { options, operands } = SALLOC.read(invocation.args);
   requireUnicode(invocation.args);
   await useHostFile(options, invocation);
-  const name = options.has('no-shell') ? 'no-shell' : basename(operands[0] ?? 'interactive');
+  const name = options.has('no-shell') ? 'no-shell' : 'interactive';
   const { job, env } = await allocate(deps, options, invocation, name);
   const granted = ['err', options.has('quiet') ? '' : `salloc: Granted job allocation ${job.id}\n`];
   if (options.has('no-shell')) {
@@ -162,11 +175,12 @@ async function allocate(
   await deps.callers.wait(token, () => job.state !== 'PENDING' && !jobs.isBusy(job), signal);
   if (job.state !== 'RUNNING')
     throw new JobError(`Job allocation ${job.id} has been revoked${job.detail ? `: ${job.detail}` : ''}`);
+  const stated = optionEnvironment(options, request.submission, invocation.cwd);
   return {
     job,
     env: {
-      ...optionEnvironment(options, request.submission, invocation.cwd),
-      ...jobEnvironment(deps, job),
+      ...stated,
+      ...jobEnvironment(deps, job, stated),
       SLURM_SUBMIT_HOST: hostOf(invocation),
     },
   };
@@ -184,7 +198,7 @@ const newStep = ({ token, pid }: GuestInvocation): Step => ({
   signals: [],
 });
 
-/** Waits until the job has CPUs and GPUs for a step, and takes them. */
+/** Waits until the job has CPUs, memory and GPUs for a step, and takes them. */
 async function stepOf(
   deps: SlurmDeps,
   job: Job,
@@ -206,8 +220,13 @@ async function stepOf(
     roomsOf(job, true).map((room) =>
       options.has('overcommit') ? { ...room, cpus: asked.ranks * asked.cpusPerRank } : room,
     );
-  if (placeStep({ ...asked, gpusPerPart: undefined, gpusPerRank: undefined }, all()) === null)
+  const withoutGpus = { ...asked, gpusPerPart: undefined, gpusPerRank: undefined };
+  if (placeStep({ ...withoutGpus, memoryMiB: undefined, memoryPerCpuMiB: undefined }, all()) === null)
     throw refuse('More processors requested than permitted');
+  if (placeStep(withoutGpus, all()) === null)
+    throw refuse(
+      `Memory required by task is not available\nThe job has ${run.parts[0]!.memoryMiB}M on its first node. Ask for less in srun, or for more in the job.`,
+    );
   if (placeStep(asked, all()) === null)
     throw refuse(
       'Invalid generic resource (gres) specification\nThe step asks for more GPUs than its job has.',

@@ -5,10 +5,10 @@ import { shareEnvironment, unchangedShareVariables } from '../../supervisor/prim
 import { type Actions, type Child, forkAll, setAll } from '../jobs/actions.js';
 import { earlierRunSuffix, expandPattern, partEnvironment, type RankPlace } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
-import { hostOf, type Job, type Step } from '../jobs/job-record.js';
+import { hostOf, type Job, SSH_STEP, type Step } from '../jobs/job-record.js';
 import { isLauncherVariable, mpiServerRequest, UNTIL_SERVED } from '../jobs/mpi-variables.js';
 import { formatCounts, formatHosts } from '../jobs/ranges.js';
-import { MPI_LAUNCHER } from '../jobs/steps.js';
+import { cpusOfStep, MPI_LAUNCHER } from '../jobs/steps.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
 import { type Options, oneOf, parseCount, parsed } from './options.js';
@@ -138,7 +138,9 @@ function outputsOf(
   const [stdout, stderr = stdout] = ['output', 'error'].map((name) => {
     const pattern = options.get(name);
     if (pattern === undefined || pattern === 'all') return undefined;
-    return pattern === 'none' ? '/dev/null' : resolve(cwd, options.get('chdir') ?? '.', expand(pattern));
+    // In Slurm, srun itself opens a file that all tasks share.
+    const folder = /%\d*[tnN]/.test(pattern) ? options.get('chdir') : undefined;
+    return pattern === 'none' ? '/dev/null' : resolve(cwd, folder ?? '.', expand(pattern));
   });
   return [stdout, stderr].flatMap((path, position) =>
     path === undefined ? [] : ['open', `${position + 1}`, mode, path],
@@ -160,6 +162,7 @@ function stepEnvironment(
 ): Record<string, string | number | undefined> {
   const parts = job.run!.parts.filter((_, position) => step.ranks[position]! > 0);
   const ranks = step.ranks.reduce((sum, count) => sum + count, 0);
+  const counts = formatCounts(step.ranks.filter((count) => count > 0));
   const changed = Object.keys({ ...env, ...kept }).filter(
     (name) => kept[name] !== env[name] && (name in kept || !/^(SLURM|DRVS)_/.test(name)),
   );
@@ -169,7 +172,12 @@ function stepEnvironment(
       SLURM_NTASKS: ranks,
       SLURM_NPROCS: ranks,
       SLURM_NNODES: parts.length,
+      // An MPI launcher takes this for the slots of the job.
+      ...(!MPI_LAUNCHER.test(step.name) && step.name !== SSH_STEP && { SLURM_TASKS_PER_NODE: counts }),
     }),
+    ...(options.has('ntasks-per-node') && { SLURM_NTASKS_PER_NODE: options.get('ntasks-per-node') }),
+    ...(options.has('job-name') && step.name !== SSH_STEP && { SLURM_JOB_NAME: step.name }),
+    TMPDIR: kept.TMPDIR ?? '/tmp',
     ...(options.has('cpus-per-task') && { SLURM_CPUS_PER_TASK: step.cpusPerRank }),
     ...(options.has('unbuffered') && { PYTHONUNBUFFERED: 1 }),
     SLURM_STEP_ID: step.number,
@@ -177,7 +185,7 @@ function stepEnvironment(
     SLURM_STEP_NODELIST: formatHosts(parts.map(hostOf)),
     SLURM_STEP_NUM_NODES: parts.length,
     SLURM_STEP_NUM_TASKS: ranks,
-    SLURM_STEP_TASKS_PER_NODE: formatCounts(step.ranks.filter((count) => count > 0)),
+    SLURM_STEP_TASKS_PER_NODE: counts,
   };
 }
 
@@ -202,6 +210,7 @@ function rankEnvironment(
   const each = step.gpusPerRank ?? (isLikeJob ? gpusOfJobRank : 0);
   return {
     ...partEnvironment(job, part),
+    SLURM_CPUS_ON_NODE: cpusOfStep(job, step, part),
     ...(count > 0 && {
       SLURM_GPUS_ON_NODE: gpus.length,
       SLURM_STEP_GPUS: gpus.join(','),

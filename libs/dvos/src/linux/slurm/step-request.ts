@@ -3,7 +3,7 @@ import { hostOf, type Job } from '../jobs/job-record.js';
 import { parseHosts } from '../jobs/ranges.js';
 import type { StepRequest } from '../jobs/steps.js';
 import type { Invocation } from './invocation.js';
-import { applyTresPerTask, gpusOf, parseNodeCount } from './job-request.js';
+import { applyTresPerTask, gpusOf, parseMiB, parseNodeCount } from './job-request.js';
 import { type Options, parseCount, parsed, parsePositive } from './options.js';
 
 /** As in native/ranks.c. */
@@ -38,7 +38,7 @@ export function stepRequestOf(
     hosts?.length ??
     (ranksPerPart ? ranksPerPart * maxParts : (inherited('SLURM_NTASKS') ?? maxParts));
   if (ranks > MAX_RANKS) throw new JobError(`A step has at most ${MAX_RANKS} tasks. Start more with mpirun.`);
-  const askedByJob = inherited('SRUN_CPUS_PER_TASK') ?? inherited('SLURM_CPUS_PER_TASK');
+  const askedByJob = inherited('SLURM_CPUS_PER_TASK');
   const cpusOfJob = askedByJob ?? 1;
   // Slurm's releases differ on whether a step inherits that, so it does only where it fits.
   const fits =
@@ -55,6 +55,8 @@ export function stepRequestOf(
       !['cpus-per-task', 'exact', 'exclusive', 'overcommit'].some((name) => options.has(name)),
     gpusPerPart: gpus,
     gpusPerRank,
+    memoryMiB: parsed(options, 'mem', parseMiB),
+    memoryPerCpuMiB: (!options.has('overcommit') && parsed(options, 'mem-per-cpu', parseMiB)) || undefined,
     cpusPerRank: parsed(options, 'cpus-per-task', parsePositive) ?? (fits ? cpusOfJob : 1),
     candidates,
     minParts: gpus && options.has('gpus') ? usedParts : Math.min(ranks, nodes?.[0] ?? 1),
