@@ -11,6 +11,11 @@ const CLUSTER = join(import.meta.dirname, '../slurm/cluster.sh');
 const LATENCY = `for round in 1 2 3 4 5 6 7; do
   sleep 1.$round; began=$(now); sbatch -Q -o began --wrap 'date +%s%3N'; settle; echo $(($(cat began) - began))
 done`;
+const STEP_ROUNDS = 7;
+/** Microseconds for each step, as the mean of ten. */
+const STEPS = `sbatch -Q -n 2 -o steps --wrap 'for round in $(seq ${STEP_ROUNDS}); do
+    began=$(date +%s%6N); for _ in $(seq 10); do srun true || exit; done; echo $((($(date +%s%6N) - began) / 10))
+  done'; settle; cat steps`;
 const queueOf = (jobs) => `began=$(now)
   for _ in $(seq ${jobs / 100}); do sbatch -Q -a 1-100 -t 60 --wrap 'sleep 3000'; done
   [ $(squeue -hr | wc -l) = ${jobs} ] || exit 1
@@ -25,7 +30,7 @@ try {
   await stack.drvs(
     ...'drvm create lab --tenant bench --dvos linux --accounts shared --cpu 2 --memory 1200Mi'.split(' '),
   );
-  const both = `${LATENCY}; ${arrayOf(300)}`;
+  const both = `${LATENCY}; ${STEPS}; ${arrayOf(300)}`;
   const env = { ...process.env, SCHEDULER_PARAMETERS: 'batch_sched_delay=0,sched_min_interval=0' };
   const [own, slurms] = [
     await ours(both),
@@ -39,6 +44,15 @@ try {
     peer,
     peers: [300_000 / slurms.pop()],
     wanted: { least: 3 },
+  });
+  const stepMsOf = (figures) => figures.splice(-STEP_ROUNDS).map((microseconds) => microseconds / 1_000);
+  report.add({
+    name: '`srun true` with two tasks',
+    unit: 'ms',
+    ours: stepMsOf(own),
+    peer,
+    peers: stepMsOf(slurms),
+    wanted: { most: 1 },
   });
   report.add({
     name: 'a job’s submission to its start',
