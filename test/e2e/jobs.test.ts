@@ -1,6 +1,7 @@
-import { beforeAll, describe } from '@jest/globals';
+import { afterAll, beforeAll, describe } from '@jest/globals';
 import { describeAsRoot } from '../support/requirements.js';
 import { commandTests } from './jobs/commands.js';
+import { comparisonTests } from './jobs/comparison.js';
 import { drainTests } from './jobs/drains.js';
 import { failureTests } from './jobs/failures.js';
 import { growthTests } from './jobs/growth.js';
@@ -9,14 +10,21 @@ import { setUpQueue } from './jobs/queue.js';
 import { stepTests } from './jobs/steps.js';
 import { NODES, SLOW_MS, setUpStack, stack } from './linux-cluster/lab.js';
 
+async function overcommit(ratio: number) {
+  for (const node of NODES) await stack.json('node', 'inventory', node, 'set', `cpu.ratio=${ratio}`);
+}
+
 describeAsRoot('The job queue', () => {
   setUpStack();
-  beforeAll(async () => {
-    for (const node of NODES) await stack.json('node', 'inventory', node, 'set', 'cpu.ratio=12');
-  }, SLOW_MS);
+  beforeAll(() => overcommit(12), SLOW_MS);
   describe('on one slice of two CPUs', () => {
     setUpQueue({ nodes: ['node1'], cpu: 2, memoryMiB: 900 });
     commandTests();
+  });
+  describe('on two slices of eight CPUs', () => {
+    beforeAll(() => overcommit(16), SLOW_MS);
+    afterAll(() => overcommit(12), SLOW_MS);
+    describe('against Slurm', comparisonTests);
   });
   describe('on a slice that may borrow', growthTests);
   describe('on three slices of two CPUs', () => {

@@ -1,10 +1,12 @@
 #!/bin/bash
 # cluster.sh CPUS COMMAND...
-# Runs COMMAND as root in an empty /home, on a one-node cluster of Debian's Slurm with accounting. The cluster has its own
-# network and processes, and ends with COMMAND.
+# Runs COMMAND as root in an empty /home, on a cluster of Debian's Slurm with accounting. The cluster has its own
+# network and processes, and ends with COMMAND. It has NODES nodes, each with MEMORY MiB. The first has GPUS mock GPUs.
 set -eu
 [ $$ = 1 ] || exec unshare --net --uts --pid --fork --kill-child --mount-proc "$0" "$@"
 cpus=$1
+nodes=${NODES:-1}
+gpus=${GPUS:-0}
 shift
 ip link set lo up
 # Slurm resolves no name on a host that has only 127.0.0.1.
@@ -30,9 +32,10 @@ cat >/etc/slurm/slurm.conf <<END
 ClusterName=drvs
 SlurmctldHost=localhost
 StateSaveLocation=/run/state
-SlurmdSpoolDir=/run/spool
+SlurmdSpoolDir=/run/spool/%n
+SlurmdPidFile=/run/slurmd-%n.pid
 SlurmctldLogFile=/run/slurmctld.log
-SlurmdLogFile=/run/slurmd.log
+SlurmdLogFile=/run/slurmd-%n.log
 ProctrackType=proctrack/linuxproc
 SelectType=select/cons_tres
 SelectTypeParameters=CR_CPU_Memory
@@ -40,9 +43,19 @@ DefMemPerCPU=100
 SlurmdParameters=config_overrides
 AccountingStorageType=accounting_storage/slurmdbd
 SchedulerParameters=${SCHEDULER_PARAMETERS:-batch_sched_delay=3}
-NodeName=node1 NodeHostname=localhost CPUs=$cpus RealMemory=1000
-PartitionName=main Nodes=node1 Default=YES
+# A requeued job waits until its credential has expired.
+AuthInfo=cred_expire=30
+MinJobAge=3600
+GresTypes=gpu
+NodeName=DEFAULT CPUs=$cpus RealMemory=${MEMORY:-1000}
+NodeName=node1 NodeHostname=localhost Port=7001 Gres=gpu:$gpus
+$(for node in $(seq 2 "$nodes"); do echo "NodeName=node$node NodeHostname=localhost Port=$((7000 + node))"; done)
+PartitionName=main Nodes=ALL Default=YES
 END
+for gpu in $(seq 0 $((gpus - 1))); do
+  mknod "/run/nvidia$gpu" c 195 "$gpu"
+  echo "NodeName=node1 Name=gpu File=/run/nvidia$gpu Flags=nvidia_gpu_env"
+done >/etc/slurm/gres.conf
 
 await() {
   timeout 120 sh -c "until $1; do sleep 0.2; done" >/dev/null 2>&1 || { tail /run/*.log >&2; exit 1; }
@@ -51,7 +64,7 @@ await 'test -S /run/database.sock'
 slurmdbd
 await 'sacctmgr list cluster'
 slurmctld
-slurmd -N node1
-await 'sinfo -h -o %t | grep -x idle'
+for node in $(seq "$nodes"); do slurmd -N "node$node"; done
+await "sinfo -h -o %t,%D | grep -x idle,$nodes"
 cd /home
 HOME=/home USER=root "$@"

@@ -1,0 +1,2 @@
+sbatch -Q -D sub job.sh
+echo "sbatch $?"

@@ -1,0 +1,2 @@
+sbatch -Q job.sh
+echo "sbatch $?"

@@ -1,0 +1,2 @@
+sbatch -Q --mem=200 job.sh
+echo "sbatch $?"
