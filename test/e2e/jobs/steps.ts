@@ -107,7 +107,7 @@ export function stepTests() {
     expect(await completed(id)).toBe(`${ranks.join('')}0,1 0 600\n2,3 0 600\n137\n`);
   });
 
-  testWith('java')('the JVM sizes itself for its rank, and says nothing about it', async () => {
+  labTestWith('java')('the JVM sizes itself for its rank, and says nothing about it', async () => {
     const id = await submit(
       '-N 1 -n 2 --mem=600',
       `srun -c 1 java -Xlog:gc+init -version 2>&1 | grep -oE 'Picked up|[0-9]+ available|Memory: .*' | sort -u`,
