@@ -1,2 +1,0 @@
-sbatch -Q --mem=300M -o old.out job.sh
-echo "sbatch $?"

@@ -1,2 +1,0 @@
-sbatch -Q --chdir=/home/cases/157/sub job.sh
-echo "sbatch $?"

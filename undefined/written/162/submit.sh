@@ -1,2 +1,0 @@
-sbatch -Q -D sub job.sh
-echo "sbatch $?"

@@ -1,2 +1,0 @@
-sbatch -Q job.sh
-echo "sbatch $?"

@@ -1,2 +1,0 @@
-sbatch -Q --mem=200 job.sh
-echo "sbatch $?"
