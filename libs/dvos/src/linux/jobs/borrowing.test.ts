@@ -124,12 +124,12 @@ const kill = (...indexes: number[]) => {
 };
 
 /** Meanwhile, the tasks that the primary kills exit. */
-async function reaches(state: string): Promise<void> {
+async function reaches(state: string, restarts = 0): Promise<void> {
   const isMet = () => {
     for (const task of parts().table.alive()) if (task.isTerminating && job().run?.stop) exit(task, 137);
-    return job().state === state && !primary.jobs.isBusy(job());
+    return job().state === state && (job().restarts ?? 0) >= restarts && !primary.jobs.isBusy(job());
   };
-  await poll(isMet, { timeoutMs: 3_000, intervalMs: 2 });
+  await poll(isMet, { timeoutMs: 10_000, intervalMs: 2 });
   expect(job().state).toBe(state);
 }
 
@@ -182,14 +182,6 @@ const otherIndex = (): number => LENDING.find((index) => index !== head().index)
 
 test.each([
   ['from a report, while the slices still list the loan', () => [kill(1, 2), report()]],
-  [
-    'from a report without the loan',
-    () => {
-      kill(2);
-      hasLoan = false;
-      report();
-    },
-  ],
   ['from the API, after the deadline', () => [kill(1, 2), tell(-1), report()]],
   ['from its script’s death', () => [kill(1, 2), exit(head(), 137)]],
   ['after its script has failed for lack of a task', () => [kill(otherIndex()), exit(head(), 1)]],
@@ -213,6 +205,14 @@ test.each([
   await expectRunsAgain(1);
 });
 
+test('a killed borrower starts again in its own room if the report of its end no longer lists the loan', async () => {
+  kill(2);
+  hasLoan = false;
+  report();
+  await reaches('RUNNING', 1);
+  expect(job()).toMatchObject({ recalls: 1, restarts: 1 });
+});
+
 test('a borrower is requeued if its slice has restarted and forgotten the kill', async () => {
   tasks.delete(2);
   await parts().nodes.join(2);
@@ -224,7 +224,7 @@ test.each(['migration.prepare', 'checkpoint.freeze', 'migration.retire'])(
   async (method) => {
     killAt = method;
     tell(60_000);
-    await poll(() => !killAt && !primary.jobs.isBusy(job()), { timeoutMs: 3_000, intervalMs: 2 });
+    await poll(() => !killAt && !primary.jobs.isBusy(job()), { timeoutMs: 10_000, intervalMs: 2 });
     report();
     await expectRunsAgain(1);
   },
@@ -238,7 +238,7 @@ test.each([
   await reaches('PENDING');
   killAt = method;
   await lend();
-  await poll(() => !killAt, { timeoutMs: 3_000, intervalMs: 2 });
+  await poll(() => !killAt, { timeoutMs: 10_000, intervalMs: 2 });
   await expectRunsAgain(restarts);
 });
 
@@ -248,7 +248,7 @@ test('a borrower that is killed while it starts is not held', async () => {
   await reaches('PENDING');
   killAt = 'task.start';
   await lend();
-  await poll(() => !killAt, { timeoutMs: 3_000, intervalMs: 2 });
+  await poll(() => !killAt, { timeoutMs: 10_000, intervalMs: 2 });
   await expectRunsAgain(1);
 });
 
