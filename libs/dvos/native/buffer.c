@@ -1,6 +1,6 @@
 #include "base.h"
 
-uint8_t *buffer_data(const Buffer *buffer) { return buffer->memory + buffer->start; }
+uint8_t *buffer_data(const Buffer *buffer) { return buffer->memory ? buffer->memory + buffer->start : NULL; }
 
 /* Returns room for `length` more bytes. The caller adds what it used to `buffer->length`. */
 uint8_t *buffer_reserve(Buffer *buffer, size_t length) {

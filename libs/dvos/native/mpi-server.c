@@ -22,7 +22,7 @@ static char failure[256];
 static int64_t failure_ms;
 
 #define EACH_CLIENT(client) (Client *client = clients; client < clients + client_count; client++)
-#define EACH_WAIT(wait) (Wait *wait = (Wait *)buffer_data(&waits), *end = wait + waits.length / sizeof *wait; wait < end; wait++)
+#define EACH_WAIT(wait) (Wait *wait = (Wait *)buffer_data(&waits), *end = wait ? wait + waits.length / sizeof *wait : NULL; wait < end; wait++)
 
 __attribute__((format(printf, 2, 3))) static void set_variable(const char *name, const char *format, ...) {
   char text[256];
