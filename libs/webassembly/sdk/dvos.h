@@ -3,7 +3,7 @@
  *
  *     clang --target=wasm32-wasi -O2 -I libs/webassembly/sdk -o program.wasm program.c
  *
- * The functions `dvos_*` are the calls themselves, as docs/reference/calls.md describes them: 0 or more, or a negative DVOS_E*.
+ * The functions `dvos_*` are the calls themselves, as docs/webassembly/calls.md describes them: 0 or more, or a negative DVOS_E*.
  * Below them are some with the parameters that C programs are used to.
  */
 #ifndef DVOS_H

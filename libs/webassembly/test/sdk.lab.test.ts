@@ -37,8 +37,8 @@ describe('every call that the loader knows', () => {
     );
   });
 
-  test('has a row in docs/reference/calls.md, and no other has', () => {
-    const [dvos, wasi] = read('docs/reference/calls.md')
+  test('has a row in docs/webassembly/calls.md, and no other has', () => {
+    const [dvos, wasi] = read('docs/webassembly/calls.md')
       .split('\n## WASI\n')
       .map((part) => part.match(/^\|[^|]*/gm)!.join());
     const found = [...dvos!.matchAll(/`(\w+)\(([^)]*)\)`/g)];
@@ -77,7 +77,7 @@ describe('in a DRVM of three nodes', () => {
     (hasTools ? test : test.skip)(
       `the tutorial ${page}.md compiles and prints what it says`,
       async () => {
-        const text = read(`docs/using/tutorials/${page}.md`);
+        const text = read(`docs/webassembly/tutorials/${page}.md`);
         const blocks = [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)].filter(([, kind]) => kind === language);
         await writeFile(join(folder, source), blocks.map(([, , code]) => code).join('\n'));
         const { script, output } = parseTaskPage(text)[0]!.blocks[0]!;

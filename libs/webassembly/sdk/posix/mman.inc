@@ -1,4 +1,4 @@
-/* Part of posix.c: mappings and shared memory objects. When a store is seen by others: docs/using/coordination.md. */
+/* Part of posix.c: mappings and shared memory objects. When a store is seen by others: docs/webassembly/coordination.md. */
 #include <sys/mman.h>
 
 /* Mappings keep their descriptors from here on, clear of those that programs choose for dup2. */

@@ -316,7 +316,7 @@ describe('the table of imports', () => {
 });
 
 it('takes no import that the list of calls does not explain', () => {
-  const page = readFileSync(new URL('../../../../docs/reference/calls.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../docs/webassembly/calls.md', import.meta.url), 'utf8');
   const explained = new Set(
     [...page.matchAll(/^\|([^|]*)/gm)].flatMap(([, cell]) => cell!.match(/\w+/g) ?? []),
   );

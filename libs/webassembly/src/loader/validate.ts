@@ -182,7 +182,7 @@ function unknownImport(module: string, name: string): DrvsError {
   if (isKnownModule)
     return unsupported(
       `The program imports ${module}.${name}, which does not exist`,
-      'See docs/using/guest-programs.md for the available calls.',
+      'See docs/webassembly/programs.md for the available calls.',
       { module, name },
     );
   const hint =

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fetches the WASI build of CPython that docs/using/guest-programs.md names:
+# Fetches the WASI build of CPython that docs/webassembly/programs.md names:
 #
 #     libs/webassembly/test/upstream/fetch-python.sh FOLDER
 #

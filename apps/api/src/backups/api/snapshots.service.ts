@@ -6,7 +6,7 @@ import { GuestsService } from '../../drvms/guests/guests.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 
-/** Each snapshot is a directory in it (docs/using/files.md). */
+/** Each snapshot is a directory in it (docs/webassembly/files.md). */
 const FOLDER = '/.snapshots';
 
 export const NewSnapshot = z.strictObject({

@@ -1,4 +1,4 @@
-// Every call of the `dvos` module, as docs/reference/calls.md describes it: the result is 0 or more, or a negative error of MINIX.
+// Every call of the `dvos` module, as docs/webassembly/calls.md describes it: the result is 0 or more, or a negative error of MINIX.
 // @ts-nocheck: decorators of functions
 
 // For its `abort`, which asconfig.json names.

@@ -1,4 +1,4 @@
-//! Every call of the `dvos` module, as docs/reference/calls.md describes it: the result is 0 or more, or a negative error of MINIX.
+//! Every call of the `dvos` module, as docs/webassembly/calls.md describes it: the result is 0 or more, or a negative error of MINIX.
 //! `setjmp` and `longjmp` are left out: no Rust function may return twice.
 
 use crate::Message;
