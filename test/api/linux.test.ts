@@ -549,22 +549,6 @@ describe('on a full cluster', () => {
     TEST_MS,
   );
 
-  test(
-    'no job is saved while a slice of 0.4 could become its primary',
-    async () => {
-      const [id, , second] = await fill();
-      tasks = [
-        task(1, 'n1', { job: 7, memoryBytes: 3000 * MIB }),
-        task(2, 'n2', { job: 8, memoryBytes: 3000 * MIB }),
-      ];
-      second.containers.get(id).version = '0.4.0';
-      await until('it is reported', () => db.slice.count({ where: { containerVersion: '0.4.0' } }));
-      expect((await drain({ atLimit: 'save' })).error.message).toContain('n1 is not empty');
-      expect(disturbed).toEqual([]);
-    },
-    TEST_MS,
-  );
-
   labTest(
     'a maintenance saves jobs, and stops when a save or a resume fails',
     async () => {
@@ -656,7 +640,7 @@ describe('when the node of the primary is lost', () => {
   );
 
   labTest(
-    'another slice takes over without a fence, unless the primary is reachable, old or restoring',
+    'another slice takes over without a fence, unless the primary is reachable or restoring',
     async () => {
       const [first, second] = await nodes('n1', 'n2');
       const id = await create({ nodes: ['n1', 'n2'] });
@@ -664,15 +648,10 @@ describe('when the node of the primary is lost', () => {
         await started.api.app.get(SilentPrimaries, { strict: false }).replaceOn(first.nodeId);
         return placesOf();
       };
-      const setVersion = (containerVersion) =>
-        db.slice.updateMany({ where: { nodeId: first.nodeId }, data: { containerVersion } });
       await cluster.lose(first);
       expect(await placesAfterCheck()).toEqual(['n1*', 'n2']);
 
-      await setVersion('0.4.0');
       second.unreachable.add(first.nodeId);
-      expect(await placesAfterCheck()).toEqual(['n1*', 'n2']);
-
       const restore = await db.operation.create({
         data: {
           kind: 'drvm.restore',
@@ -684,7 +663,6 @@ describe('when the node of the primary is lost', () => {
           endedAt: new Date(),
         },
       });
-      await setVersion(first.version);
       expect(await placesAfterCheck()).toEqual(['n1*', 'n2']);
 
       await db.operation.delete({ where: { id: restore.id } });

@@ -184,24 +184,6 @@ describe('a rolling upgrade', () => {
   });
 });
 
-test('agents of the first release and later ones are kept from sharing a DRVM', async () => {
-  await setUp('0.2.0', '0.1.0', 3);
-  const old = await drvm('old', ['node1', 'node2']);
-  await install(nodes[0], '0.2.0');
-
-  await expect(drvm('mixed', ['node1', 'node2'])).rejects.toThrow('1 node is waiting for an upgrade');
-  await drvm('new', 1);
-  expect((await rest('GET', 'drvms/new')).nodes.map(({ node }) => node)).toEqual(['node1']);
-  expect((await rest('POST', 'plans', { kind: 'drain', node: 'node2' })).rejected).toMatchObject([
-    { what: 'old@node2', rule: 'old-release' },
-  ]);
-
-  await ended((await rest('POST', 'drvms/old/stop', {})).id);
-  await ended((await rest('POST', 'drvms/old/start', {})).id);
-  const { home, peers } = nodes[0].specs.get(old);
-  expect(peers.map(({ isClosed = false }) => isClosed)).toEqual(peers.map(({ index }) => index !== home));
-});
-
 test('an agent that is too old, too new or downgraded is refused with the reason, and its DRVM stays', async () => {
   await setUp('0.14.0', '0.13.0', 1);
   const [node] = nodes;

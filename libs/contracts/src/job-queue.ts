@@ -342,10 +342,4 @@ export const JobMethods = {
     params: z.object({}),
     result: z.array(SavedJob),
   },
-  /** No job starts for this long from now. APIs before 0.5 call it in place of `job.reserve`. */
-  'job.pause': {
-    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
-    params: z.object({ durationMs: z.int().min(0).max(60_000) }),
-    result: z.object({}),
-  },
 } as const satisfies ContainerContracts;

@@ -125,10 +125,6 @@ export function jobMethods(
       return { bytes: job ? await deps.saves.save(job, reason) : 0 };
     },
     'job.saved': () => deps.saves.list(),
-    'job.pause'({ durationMs }) {
-      deps.scheduling.pause(durationMs);
-      return {};
-    },
   };
 }
 

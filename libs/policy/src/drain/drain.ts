@@ -77,5 +77,4 @@ const FIRST = {
   'batch-primary': 'stop it',
   'no-migration': 'wait until its programs there have exited',
   'replica-down': 'bring that node back or evacuate it',
-  'old-release': 'finish the upgrade and restart it',
 } as const;

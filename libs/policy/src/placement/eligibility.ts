@@ -1,7 +1,6 @@
 import {
   type HostNeeds,
   MIN_SLICE,
-  NEEDS_UPGRADE,
   type NodeSnapshot,
   type PlacementRequest,
   type RejectedNode,
@@ -65,8 +64,6 @@ export function brokenTerms(
   if (missing.length > 0) return because(node, 'trait-missing', `it lacks ${missing.join(', ')}`);
   const unwanted = forbid.filter((trait) => traits.includes(trait));
   if (unwanted.length > 0) return because(node, 'trait-forbidden', `it has ${unwanted.join(', ')}`);
-  if (node.taints?.includes(NEEDS_UPGRADE))
-    return because(node, 'needs-upgrade', 'its agent is of an earlier release');
   const taint = node.taints?.find((each) => !isTolerated(each, tolerate));
   if (taint !== undefined) return because(node, 'tainted', `its taint ${taint} is not tolerated`);
   if (togetherWith.some((id) => !node.drvmIds?.includes(id)))

@@ -125,16 +125,12 @@ export interface RejectedNode {
   reason: string;
 }
 
-/** The taint of a node whose agent is too old to share a DRVM with the others. It cannot be tolerated. */
-export const NEEDS_UPGRADE = 'drvs:needs-upgrade:NoSchedule';
-
 /** Why a node is left out: the whole vocabulary. */
 export const REJECTION_RULES = [
   'not-up',
   'cordoned',
   'held-out',
   'probation',
-  'needs-upgrade',
   'tainted',
   'trait-missing',
   'trait-forbidden',

@@ -74,7 +74,6 @@ const RULES: Record<RejectionRule, { words: string; change: string }> = {
     change: 'wait until it is stable, or readmit it (`drvs node release`)',
   },
   probation: { words: 'on probation', change: 'wait for its burn-in check, or accept it' },
-  'needs-upgrade': { words: 'waiting for an upgrade', change: 'finish the upgrade (`drvs upgrade`)' },
   tainted: { words: 'tainted', change: 'tolerate the taint, or remove it' },
   'trait-missing': { words: 'missing a required trait', change: 'require fewer traits, or add the trait' },
   'trait-forbidden': { words: 'marked with a forbidden trait', change: 'forbid fewer traits' },

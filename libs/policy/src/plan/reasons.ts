@@ -52,7 +52,6 @@ export type RejectionRule =
   | 'published-port'
   | 'quorum'
   | 'replica-down'
-  | 'old-release'
   | 'suspended-primary'
   | 'home-lost';
 
@@ -90,7 +89,6 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'published-port': 'a move would close a published port',
   quorum: 'its replicated DRVM would have too few nodes to fail over',
   'replica-down': 'another node of its replicated DRVM is down',
-  'old-release': 'its DRVM runs containers of a release whose programs cannot move to newer ones',
   'suspended-primary': 'the programs of its suspended DRVM are saved there',
   'home-lost': 'the primary of its DRVM was there, with the servers and files',
 };
@@ -131,7 +129,6 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   quorum:
     'add or uncordon a node that the DRVM is not on, or accept the risk (`drvs node drain NODE --allow-unprotected`)',
   'replica-down': 'bring that node back, or replace it (`drvs plan evacuate NODE`)',
-  'old-release': 'finish the upgrade and restart the DRVM (`drvs upgrade`)',
   busy: 'wait for the operation to finish (`drvs op list`), or check the DRVM (`drvs drvm show`)',
 };
 

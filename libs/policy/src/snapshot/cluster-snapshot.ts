@@ -100,14 +100,7 @@ export interface SliceRecord {
    * Why it cannot move for now, whatever is in it: it has a device of its node, its DRVM is busy or silent, it holds
    * files or programs that cannot be moved, or its DRVM is replicated and has another node down.
    */
-  stays?:
-    | 'pinned-process'
-    | 'busy'
-    | 'stopped-home'
-    | 'batch-primary'
-    | 'no-migration'
-    | 'replica-down'
-    | 'old-release';
+  stays?: 'pinned-process' | 'busy' | 'stopped-home' | 'batch-primary' | 'no-migration' | 'replica-down';
   /** A move would close a published port, so the slice is not moved merely for load or energy. */
   hasPublishedPort?: boolean;
   /** The servers and files of its DRVM are in it: they are lost with its node. */

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, isOlderVersion, type QueueLease } from '@drvs/contracts';
+import { capabilitiesOf, type QueueLease } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { primarySliceOf } from '../state/primary-slice.js';
@@ -9,10 +9,6 @@ import { ContainerWork } from './container-work.js';
 const LEASE_MS = 20_000;
 const RENEW_EVERY_MS = 3_000;
 const CALL = { timeoutMs: 3_000 };
-
-/** Whether the job queue on this primary slice can reserve room, plan a drain and save jobs. */
-export const hasDrainSupport = (primary: { containerVersion: string | null }): boolean =>
-  primary.containerVersion === null || !isOlderVersion(primary.containerVersion, '0.5.0');
 
 /** Keeps waiting jobs out of the room that a change of slices makes for running tasks. */
 @Injectable()
@@ -56,7 +52,6 @@ export class QueueLeases {
     if (!capabilitiesOf(drvm.dvos).slurmJobs || drvm.wantedState !== 'running') return;
     const primary = primarySliceOf(drvm);
     const node = { id: primary.nodeId, name: primary.node.name };
-    if (hasDrainSupport(primary)) await this.links.callContainer(node, drvmId, 'job.reserve', lease, CALL);
-    else await this.links.callContainer(node, drvmId, 'job.pause', { durationMs: lease.durationMs }, CALL);
+    await this.links.callContainer(node, drvmId, 'job.reserve', lease, CALL);
   }
 }

@@ -1,5 +1,4 @@
 import type { NodeSnapshot } from '@drvs/policy';
-import { hasCurrentAgent, taintsOf } from '../../cluster/nodes/mixed-releases.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import type { Inventory, Node } from '../../gen/client.js';
@@ -91,9 +90,6 @@ export async function clusterSnapshot(
     tx,
     rows.flatMap(({ foundTraits }) => foundTraits),
   );
-  // Only a few nodes may have been read; the others matter when none of those is upgraded.
-  const isAnyCurrent =
-    hasCurrentAgent(rows) || hasCurrentAgent(await tx.node.findMany({ select: { agentVersion: true } }));
   return rows.map((row) => {
     const { free, given, step } = ledgerOf(
       row.inventories.map(([name, total, reserved, used, allocationRatio, each]) => ({
@@ -117,7 +113,7 @@ export async function clusterSnapshot(
       heldOut: row.heldOut,
       isOnProbation: !isThroughProbation(row),
       traits: traitsOf(row),
-      taints: taintsOf(row, isAnyCurrent),
+      taints: row.taints,
       ...placeOf(row),
       drvmIds: row.drvmIds,
       devices: devices.get(row.id) ?? [],

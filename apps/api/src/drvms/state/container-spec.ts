@@ -20,7 +20,6 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import { isFenced } from '../../cluster/nodes/fenced.js';
-import { isOldContainer } from '../../cluster/nodes/mixed-releases.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
@@ -119,8 +118,6 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
   }
   const { outbound, proxy } = drvm.tenant;
   const loans = own.loans as SliceLoans | null;
-  const primary = drvm.slices.find((slice) => slice.index === drvm.homeIndex) ?? own;
-  const runsProgramsOfPrimary = (peer: typeof own) => isOldContainer(peer) === isOldContainer(primary);
   return {
     drvmId: drvm.id,
     drvmName: drvm.name,
@@ -178,7 +175,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         nodeName: peer.node.name,
         host: peer.host!,
         port: peer.port!,
-        ...(peer.node.wantedState === 'active' && runsProgramsOfPrimary(peer) ? {} : { isClosed: true }),
+        ...(peer.node.wantedState === 'active' ? {} : { isClosed: true }),
         ...(drvm.linuxNumber !== null && peer.node.wireGuardKey
           ? { wireGuardKey: peer.node.wireGuardKey }
           : {}),

@@ -1,17 +1,14 @@
-import { compareReleases, NODE_DOWN_AFTER_MS, type OperationKind } from '@drvs/contracts';
+import { NODE_DOWN_AFTER_MS, type OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { isEvicted, type SpecifiedDrvm, specifiedDrvm, WITH_SPEC } from '../../drvms/state/container-spec.js';
+import { type SpecifiedDrvm, specifiedDrvm, WITH_SPEC } from '../../drvms/state/container-spec.js';
 import { failOver, isHeard, successorsOf } from '../../drvms/state/pool-failover.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { SpecPush } from '../../drvms/state/spec-push.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { isPresent } from '../../platform/resources/parking.js';
 
 /** A failover ends the DRVM's SSH sessions, so a shorter silence is waited out. */
 export const REPLACE_PRIMARY_AFTER_MS = 20_000;
-/** The supervisors of earlier releases could overwrite the records of their successor. */
-const FIRST_SAFE_RELEASE = '0.5.0';
 const MAX_ASKED_SLICES = 5;
 const STATUS_TIMEOUT_MS = 3_000;
 /** During these the primary may replace /home, or save and resume all tasks. Only a fence stops that work. */
@@ -94,14 +91,7 @@ export class SilentPrimaries {
 
 async function mayFailOver(tx: Pick<Transaction, 'operation'>, drvm: SpecifiedDrvm): Promise<boolean> {
   const primary = primarySliceOf(drvm);
-  const hasEarlierRelease = drvm.slices
-    .filter(isPresent)
-    .some(
-      (slice) =>
-        !isEvicted(drvm, slice) &&
-        compareReleases(slice.containerVersion ?? slice.node.agentVersion, FIRST_SAFE_RELEASE) < 0,
-    );
-  if (drvm.wantedState !== 'running' || isHeard(primary) || hasEarlierRelease) return false;
+  if (drvm.wantedState !== 'running' || isHeard(primary)) return false;
   const seenAtMs = primary.node.lastSeenAt?.getTime() ?? 0;
   const aroundLastHeartbeat = {
     createdAt: { lt: new Date(seenAtMs + NODE_DOWN_AFTER_MS) },

@@ -158,16 +158,12 @@ export class DrainWaits {
     return (await this.observe(node, { ...measures, without }))?.isComplete ?? false;
   }
 
-  /** A primary before 0.5 cannot say, so all its jobs count. One that does not respond has none. */
+  /** None if the primary does not respond. */
   #requeueablePids(drvmId: string, node: string): Promise<number[]> {
-    const ofAllJobs = async (): Promise<number[]> =>
-      (await this.agents.containerCall(drvmId, 'primary', 'process.list', {})).result.flatMap((row) =>
-        row.node === node && row.job !== undefined ? row.pid : [],
-      );
-    return this.agents
-      .containerCall(drvmId, 'primary', 'job.previewRequeue', { node })
-      .then(({ result }) => result, ofAllJobs)
-      .catch(() => []);
+    return this.agents.containerCall(drvmId, 'primary', 'job.previewRequeue', { node }).then(
+      ({ result }) => result,
+      () => [],
+    );
   }
 
   #runningOn({ id }: MaintainedNode): Promise<{ id: string; name: string; dvos: string }[]> {

@@ -3,7 +3,6 @@ import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
-import { hasDrainSupport } from '../../drvms/containers/queue-leases.js';
 import { Database } from '../../platform/database/database.js';
 
 const POLL_INTERVAL_MS = 500;
@@ -22,10 +21,10 @@ export class SavedJobsCheck {
   async requireResumed(nodeId: string, signal: AbortSignal): Promise<void> {
     const primaries = await this.database.unrestricted.slice.findMany({
       where: { isHome: true, drvm: { wantedState: 'running', slices: { some: { nodeId } } } },
-      select: { containerVersion: true, drvm: { select: { id: true, name: true, dvos: true } } },
+      select: { drvm: { select: { id: true, name: true, dvos: true } } },
     });
     const scheduling = new Deadline(SCHEDULING_MS);
-    for (const { drvm } of primaries.filter(hasDrainSupport))
+    for (const { drvm } of primaries)
       if (capabilitiesOf(drvm.dvos).slurmJobs) await this.#await(drvm, scheduling, signal);
   }
 

@@ -8,7 +8,7 @@ import type { Node } from '../../gen/client.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { isOutdated, isReplaceable } from './outdated-containers.js';
+import { isOutdated } from './outdated-containers.js';
 
 /** What the steps of a maintenance ask and do when it is an upgrade. */
 @Injectable()
@@ -23,7 +23,7 @@ export class UpgradeSteps {
       where: { nodeId },
       select: { containerVersion: true },
     });
-    return slices.some((slice) => isReplaceable(slice, version));
+    return slices.some((slice) => isOutdated(slice, version));
   }
 
   async hasNewAgent(id: string, version: string): Promise<boolean> {

@@ -27,7 +27,7 @@ import { PlannerSettings } from '../plans/planner-settings.service.js';
 import type { UpgradePlanRequest, UpgradeRequest } from './maintenance-request.js';
 import { maintenanceOf } from './maintenance-work.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
-import { isOutdated, isReplaceable } from './outdated-containers.js';
+import { isOutdated } from './outdated-containers.js';
 
 /** Brings the agents and containers to the API's version, by a maintenance of one node after another. */
 @Injectable()
@@ -51,14 +51,6 @@ export class Upgrades {
     for (const node of seen.nodes) {
       const view = nodeStep(node, seen, version);
       nodes.push(view);
-      if (view.action === 'skip') continue;
-      for (const slice of node.slices) {
-        if (isOutdated(slice, version) && !isReplaceable(slice, version))
-          reasons.set(
-            slice.drvmId,
-            `containers of ${slice.containerVersion} cannot hand their programs to ${version}`,
-          );
-      }
       if (view.action !== 'drain') continue;
       for (const [drvmId, reason] of staying(node, seen, policy, version, { allowUnprotected, suspend }))
         if (!reasons.has(drvmId)) reasons.set(drvmId, reason);
@@ -152,7 +144,7 @@ export class Upgrades {
 function nodeStep(node: LiveNode, { atMs }: Observation, version: string): UpgradeNodeView {
   const { id, name, agentVersion, slices } = node;
   const state = nodeState(node, slices.length, atMs);
-  const drains = slices.some((slice) => isReplaceable(slice, version));
+  const drains = slices.some((slice) => isOutdated(slice, version));
   const action = drains ? 'drain' : isOlderVersion(agentVersion, version) ? 'in-place' : 'none';
   const versions = new Set(slices.flatMap(({ containerVersion }) => containerVersion ?? []));
   return {

@@ -83,7 +83,7 @@ export class DrainPreviewService {
     }
   }
 
-  /** None for a DRVM of an earlier release. */
+  /** None if the primary does not respond. */
   async #unfitJobs(id: string, node: string, gains: Gains): Promise<UnfitJob[]> {
     try {
       return (await this.agents.containerCall(id, 'primary', 'job.listUnfit', { node, gains })).result;
@@ -93,7 +93,7 @@ export class DrainPreviewService {
     }
   }
 
-  /** The tasks of a DRVM that does not respond, or runs an earlier release, are shown as not checked. */
+  /** The tasks of a DRVM that does not respond are shown as not checked. */
   async #check(drvms: readonly { id: string }[], node: string): Promise<TaskChecks> {
     const checks = new Map<string, NonNullable<ReturnType<TaskChecks['get']>>>();
     await forEachConcurrently(CHECKS_AT_ONCE, drvms, async ({ id }) => {

@@ -1,11 +1,5 @@
 import { createHash } from 'node:crypto';
-import {
-  CDI_PREFIX,
-  capabilitiesOf,
-  hasOldProcessFormat,
-  NO_RESOURCES,
-  type PauseCost,
-} from '@drvs/contracts';
+import { CDI_PREFIX, capabilitiesOf, NO_RESOURCES, type PauseCost } from '@drvs/contracts';
 import {
   type ClusterSnapshot,
   type DrvmRecord,
@@ -15,7 +9,6 @@ import {
   type SliceRecord,
 } from '@drvs/policy';
 import { isFenced } from '../../cluster/nodes/fenced.js';
-import { hasCurrentAgent, taintsOf } from '../../cluster/nodes/mixed-releases.js';
 import { cpuOf } from '../../cluster/nodes/node-cpu.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
@@ -145,24 +138,13 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     ...new Map(segments.values().flatMap((each) => (each ? [[each.name, each] as const] : []))).values(),
   ];
   const guestFlags = [...new Set(drvms.flatMap(guestFlagsOf))];
-  const isAnyCurrent = hasCurrentAgent(nodes);
-  const outdated = new Set(
-    (isAnyCurrent ? nodes : []).flatMap(({ slices }) =>
-      slices.flatMap(({ drvmId, containerVersion }) =>
-        containerVersion !== null && hasOldProcessFormat(containerVersion) ? [drvmId] : [],
-      ),
-    ),
-  );
   return {
     id: createHash('sha256')
       .update(JSON.stringify(generationsOf(state)))
       .digest('hex')
       .slice(0, 16),
     atMs,
-    nodes: nodes.map((node) => ({
-      ...nodeRecord(node, forbidden, inUse, guestFlags, state),
-      taints: taintsOf(node, isAnyCurrent),
-    })),
+    nodes: nodes.map((node) => nodeRecord(node, forbidden, inUse, guestFlags, state)),
     drvms: drvms.map((drvm): DrvmRecord => {
       const { require, forbid, tolerate } = demands.get(drvm.id)!;
       const { traits = [], chosen = [] } = hostOf(drvm) ?? {};
@@ -207,7 +189,6 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         ...(queueing.has(slice.drvmId) && {
           wanted: { ...NO_RESOURCES, cpuMilli: slice.ceilingCpuMilli, memoryMiB: slice.ceilingMemoryMiB },
         }),
-        ...(outdated.has(slice.drvmId) && { stays: 'old-release' as const }),
       })),
     ),
     processes: records,

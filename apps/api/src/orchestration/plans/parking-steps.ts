@@ -5,7 +5,6 @@
 import { type ClusterPlanStep, capabilitiesOf, NO_RESOURCES, type ParkingAction } from '@drvs/contracts';
 import type { ClusterSnapshot } from '@drvs/policy';
 import { portOutages } from '../../cluster/slices/outages.js';
-import { hasDrainSupport } from '../../drvms/containers/queue-leases.js';
 import { heldOf } from '../../drvms/state/container-spec.js';
 import type { Slice } from '../../gen/client.js';
 import { toAmounts } from '../../platform/resources/amounts.js';
@@ -37,11 +36,9 @@ const slicesOf = ({ nodes }: LiveState, drvmId: string): (Slice & { node: LiveNo
     node.slices.flatMap((slice) => (slice.drvmId === drvmId ? { ...slice, node } : [])),
   );
 
-/** Its primary decides which tasks go where, since only it knows the jobs. Any slice may become the primary of saved jobs. */
+/** Its primary decides which tasks go where, since only it knows the jobs. */
 export const plansOwnDrain = (seen: LiveState, { id, dvos }: LiveDrvm): boolean =>
-  capabilitiesOf(dvos).slurmJobs === true &&
-  seen.processes.has(id) &&
-  slicesOf(seen, id).every(hasDrainSupport);
+  capabilitiesOf(dvos).slurmJobs === true && seen.processes.has(id);
 
 /** @returns the drain's steps, and the names of the DRVMs that its rejections no longer apply to */
 export function withParking(

@@ -3,7 +3,7 @@ import { capabilitiesOf, DrvsError, type JobDrainPlan, type ProcessRow } from '@
 import { Injectable } from '@nestjs/common';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { Mover } from '../../drvms/containers/mover.js';
-import { hasDrainSupport, QueueLeases } from '../../drvms/containers/queue-leases.js';
+import { QueueLeases } from '../../drvms/containers/queue-leases.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { nameTasks, openSlices } from './task-moves.js';
@@ -52,7 +52,7 @@ export class QueueDrain {
     const result: QueueDrainResult = { movedTasks: 0, savedJobs: [] };
     const drvm = await this.work.drvm(slice.drvmId);
     const hasQueue = capabilitiesOf(drvm.dvos).slurmJobs && drvm.wantedState === 'running';
-    if (!hasQueue || !hasDrainSupport(primarySliceOf(drvm))) return result;
+    if (!hasQueue) return result;
     const reasons = new Map<number, string>();
     for (let round = 0, idle = 0; ; round++) {
       const left = (await this.work.processes(drvm.id, options)).filter(({ node }) => node === slice.node);

@@ -86,7 +86,6 @@ export class Scheduling {
   /** By job with a loan that it has not started on, as the API last listed them: whether it may start on it. */
   #loans = { isUsable: new Map<number, boolean>(), until: new Deadline(0) };
   #commonReason = 'None';
-  #pausedUntilMs = 0;
 
   constructor(
     private readonly deps: StartDeps &
@@ -96,10 +95,6 @@ export class Scheduling {
   ) {
     this.#failures = new StartFailures(table);
     this.leases = new Leases(deps);
-  }
-
-  pause(durationMs: number): void {
-    this.#pausedUntilMs = performance.now() + durationMs;
   }
 
   noteLoans(loans: readonly { job: number; isUsable: boolean }[]): void {
@@ -145,11 +140,8 @@ export class Scheduling {
     const prospects = new Prospects(deps, this.#failures);
     const { state, borrowed } = this.#withoutBorrowers(this.#stateOf(active, prospects));
     this.#forecast = undefined;
-    const isPaused = performance.now() < this.#pausedUntilMs;
-    const { starts, moves, movesFor, first, tooLarge } = scheduleJobs(
-      isPaused ? { ...state, waiting: [] } : state,
-    );
-    this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
+    const { starts, moves, movesFor, first, tooLarge } = scheduleJobs(state);
+    this.#commonReason = first ? 'Priority' : 'None';
     for (const job of tooLarge.map((id) => table.find(id)!))
       this.#obstacles.set(
         job.id,
@@ -168,7 +160,7 @@ export class Scheduling {
         oversized.reduce((sum, job) => sum + countOf(job), 0) -
         starts.length,
     };
-    for (const { id, parts } of isPaused ? starts : [...starts, ...borrowed]) {
+    for (const { id, parts } of [...starts, ...borrowed]) {
       const job = table.find(id)!;
       this.#loans.isUsable.delete(id);
       if (isSaved(job)) resumeJob(deps, job, parts, this.#failures);

@@ -42,7 +42,6 @@ const NO_JOBS: Omit<
   'job.projectCharges': () => [],
   'job.offer': () => ({ isNeeded: false, rooms: [] }),
   'job.borrow': () => ({ wanted: [], returned: [] }),
-  'job.pause': () => ({}),
   'job.reserve': () => ({}),
   'job.saved': () => [],
   'job.save': unknownJob,
