@@ -6,8 +6,10 @@ import { Public } from '../../platform/access/public.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
-import { AuthService, clientOf, SESSION_COOKIE } from './auth.service.js';
+import { SESSION_COOKIE } from './auth.service.js';
 import { MAX_PASSWORD_LENGTH } from './password.js';
+import { clientOf, SignInService } from './sign-in.service.js';
+import { ViewerService } from './viewer.service.js';
 
 const Reference = z.string().min(1).max(100);
 const ViewAs = z.union([z.strictObject({ tenant: Reference }), z.strictObject({ user: Reference })]);
@@ -20,7 +22,10 @@ export const Login = z.object({
 
 @RestController('api/v1/auth', 'auth')
 export class AuthController {
-  constructor(private readonly auth: AuthService) {}
+  constructor(
+    private readonly signIns: SignInService,
+    private readonly viewers: ViewerService,
+  ) {}
 
   @Public()
   @Post('login')
@@ -42,7 +47,7 @@ export class AuthController {
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<LoginView> {
-    const { viewer, csrfToken, cookie } = await this.auth.login(login, clientOf(request));
+    const { viewer, csrfToken, cookie } = await this.signIns.login(login, clientOf(request));
     void reply.header('cache-control', 'no-store');
     setSessionCookie(request, reply, cookie);
     return { user: viewer, csrfToken };
@@ -55,7 +60,7 @@ export class AuthController {
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<void> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
-    await this.auth.logout(request.authenticated);
+    await this.signIns.logout(request.authenticated);
     void reply.clearCookie(SESSION_COOKIE, { path: cookiePath(request.raw) });
   }
 
@@ -63,7 +68,7 @@ export class AuthController {
   @Endpoint({ summary: 'Show the current user', response: ViewerView })
   me(@Req() request: FastifyRequest): Promise<ViewerView> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
-    return this.auth.viewer(request.authenticated);
+    return this.viewers.viewer(request.authenticated);
   }
 
   @Post('view-as')
@@ -78,14 +83,14 @@ export class AuthController {
     @ParsedBody(ViewAs) as: z.infer<typeof ViewAs>,
   ): Promise<ViewerView> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
-    return this.auth.viewAs(request.authenticated, as);
+    return this.viewers.viewAs(request.authenticated, as);
   }
 
   @Delete('view-as')
   @Endpoint({ summary: 'Stop viewing as a tenant or user', status: 204 })
   async endViewAs(@Req() request: FastifyRequest): Promise<void> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
-    await this.auth.endViewAs(request.authenticated);
+    await this.viewers.endViewAs(request.authenticated);
   }
 }
 

@@ -7,7 +7,7 @@ import { sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { isActive } from '../auth/account-state.js';
-import { actorOf } from '../auth/auth.service.js';
+import { actorOf } from '../auth/actors.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { NO_PASSWORD } from '../auth/password.js';
 import { type UserRow, userRepository } from '../auth/user.repository.js';

@@ -10,7 +10,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { queueSecretMail } from '../../platform/mail/mail-dispatcher.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { isActive, requireActive } from '../auth/account-state.js';
-import { ANONYMOUS, actorOf } from '../auth/auth.service.js';
+import { ANONYMOUS, actorOf } from '../auth/actors.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { requireMayIssue } from '../auth/credential-guard.js';
 import { hashChosenPassword } from '../auth/password.js';

@@ -4,7 +4,7 @@ import { systemActor } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import type { Directory } from '../../platform/settings/settings.js';
-import { AuthService } from '../auth/auth.service.js';
+import { SignInService } from '../auth/sign-in.service.js';
 import type { UserRow } from '../auth/user.repository.js';
 import type { ProvenPerson } from './claims.js';
 import { knownPerson, unmapFormerHolders, withSiteAccount } from './known-person.js';
@@ -18,7 +18,7 @@ type Rules = Pick<Directory, 'newcomersTo' | 'groups'> & { givesSiteAccounts?: b
 export class Admissions {
   constructor(
     private readonly database: Database,
-    private readonly auth: AuthService,
+    private readonly signIns: SignInService,
     private readonly audit: AuditService,
   ) {}
 
@@ -29,7 +29,7 @@ export class Admissions {
       return await this.#admit(person, rules);
     } catch (error) {
       if (error instanceof DrvsError)
-        await this.auth.recordFailedLogin(person.name, null, {
+        await this.signIns.recordFailedLogin(person.name, null, {
           ...source,
           subject: person.subject,
           reason: error.message,

@@ -2,8 +2,8 @@ import { DrvsError } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { AuthService } from '../auth/auth.service.js';
 import { NO_PASSWORD } from '../auth/password.js';
+import { SignInService } from '../auth/sign-in.service.js';
 import type { UserRow } from '../auth/user.repository.js';
 import { Admissions } from './admission.service.js';
 import { DirectoryWatch } from './directory-watch.js';
@@ -18,11 +18,11 @@ export class DirectorySignIn {
   constructor(
     private readonly settings: SettingsService,
     private readonly admissions: Admissions,
-    private readonly auth: AuthService,
+    private readonly signIns: SignInService,
     private readonly database: Database,
     private readonly watch: DirectoryWatch,
   ) {
-    auth.checkElsewhere = (name, password, address, known) => this.#check(name, password, address, known);
+    signIns.checkElsewhere = (name, password, address, known) => this.#check(name, password, address, known);
   }
 
   async #check(
@@ -37,7 +37,7 @@ export class DirectorySignIn {
       this.#logger.warn(`${directory.url}: ${cause.message}`);
       // A wrong local password must count as a failure, also while the directory is down.
       if (known && known.passwordHash !== NO_PASSWORD) return null;
-      await this.auth.recordFailedLogin(name, known?.tenantId ?? null, {
+      await this.signIns.recordFailedLogin(name, known?.tenantId ?? null, {
         address,
         reason: `directory: ${cause.message}`,
       });

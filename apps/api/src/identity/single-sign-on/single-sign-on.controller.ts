@@ -7,7 +7,7 @@ import { cookiePath, portalUrlOf } from '../../platform/http/base-path.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { setSessionCookie } from '../auth/auth.controller.js';
-import { clientOf } from '../auth/auth.service.js';
+import { clientOf } from '../auth/sign-in.service.js';
 import { BEGUN_FOR_MS, SingleSignOn } from './single-sign-on.service.js';
 
 const BEGUN_COOKIE = 'drvs_sign_in';

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import type { IdentityProvider } from '../../platform/settings/settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { AuthService, type Client, type SignedIn } from '../auth/auth.service.js';
+import { type Client, type SignedIn, SignInService } from '../auth/sign-in.service.js';
 import { Admissions } from './admission.service.js';
 import { claimOf, personOf } from './claims.js';
 
@@ -35,7 +35,7 @@ export class SingleSignOn {
   constructor(
     private readonly settings: SettingsService,
     private readonly secrets: SecretBox,
-    private readonly auth: AuthService,
+    private readonly signIns: SignInService,
     private readonly admissions: Admissions,
   ) {}
 
@@ -91,7 +91,7 @@ export class SingleSignOn {
         : await oidc.fetchUserInfo(configuration, tokens.access_token, token.sub);
     const person = personOf({ ...more, ...token }, provider);
     const user = await this.admissions.admit(person, provider, { address: client.address, by: token.iss });
-    return { ...(await this.auth.signIn(user, 'oidc', client, token.iss)), next };
+    return { ...(await this.signIns.signIn(user, 'oidc', client, token.iss)), next };
   }
 
   async #provider(): Promise<{ provider: IdentityProvider; configuration: oidc.Configuration }> {

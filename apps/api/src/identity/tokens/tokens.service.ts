@@ -19,7 +19,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byTenantReference } from '../../platform/http/reference.js';
-import { roleOf } from '../auth/auth.service.js';
+import { roleOf } from '../auth/actors.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from '../auth/token-lineage.js';
 import { findTenant } from '../tenants/tenants.service.js';

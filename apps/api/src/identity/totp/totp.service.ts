@@ -7,9 +7,10 @@ import { newPassword } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { AuthService, actorOf } from '../auth/auth.service.js';
+import { actorOf } from '../auth/actors.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { recoveryCodeHash, SecondFactor, totpContext } from '../auth/second-factor.js';
+import { SignInService } from '../auth/sign-in.service.js';
 import { findUser, hasTotp, NO_TOTP, userRepository } from '../auth/user.repository.js';
 import { administer } from '../users/other-user.js';
 
@@ -32,13 +33,13 @@ export class TotpService {
     private readonly database: Database,
     private readonly audit: AuditService,
     private readonly secrets: SecretBox,
-    private readonly auth: AuthService,
+    private readonly signIns: SignInService,
     private readonly factor: SecondFactor,
   ) {}
 
   /** A new secret, which has no effect until `enable` confirms it. */
   async setUp({ name, password }: NameAndPassword, address: string): Promise<TotpSetupView> {
-    const user = await this.auth.checkPassword(name, password, address);
+    const user = await this.signIns.checkPassword(name, password, address);
     const totpSecret = this.secrets.seal(randomBytes(SECRET_BYTES), totpContext(user.id));
     await this.database.system(async (tx) => {
       requireOff(await userRepository.lock(tx, user.id));
@@ -51,7 +52,7 @@ export class TotpService {
     { name, password, code }: NameAndPassword & { code: string },
     address: string,
   ): Promise<RecoveryCodesView> {
-    const user = await this.auth.checkPassword(name, password, address);
+    const user = await this.signIns.checkPassword(name, password, address);
     requireOff(user);
     if (user.totpSecret === null)
       throw new DrvsError('StateConflict', 'there is no secret to confirm', {

@@ -10,7 +10,7 @@ import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { accountState, isActive } from '../auth/account-state.js';
-import { roleOf } from '../auth/auth.service.js';
+import { roleOf } from '../auth/actors.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { requireMayIssue } from '../auth/credential-guard.js';
 import { hashChosenPassword, hashPassword, NO_PASSWORD } from '../auth/password.js';

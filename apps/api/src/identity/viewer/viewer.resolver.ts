@@ -3,8 +3,10 @@ import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { Login, setSessionCookie } from '../auth/auth.controller.js';
-import { AuthService, clientOf, SESSION_COOKIE } from '../auth/auth.service.js';
+import { SESSION_COOKIE } from '../auth/auth.service.js';
 import type { GraphqlContext } from '../auth/graphql-session.js';
+import { clientOf, SignInService } from '../auth/sign-in.service.js';
+import { ViewerService } from '../auth/viewer.service.js';
 import { SingleSignOn } from '../single-sign-on/single-sign-on.service.js';
 
 const Viewer = objectType('Viewer', ViewerView);
@@ -12,7 +14,8 @@ const Viewer = objectType('Viewer', ViewerView);
 @Resolver(() => Viewer)
 export class ViewerResolver {
   constructor(
-    private readonly auth: AuthService,
+    private readonly signIns: SignInService,
+    private readonly viewers: ViewerService,
     private readonly singleSignOn: SingleSignOn,
   ) {}
 
@@ -26,7 +29,7 @@ export class ViewerResolver {
 
   @Query(() => Viewer)
   me(@Context() { session }: GraphqlContext): Promise<ViewerView> {
-    return this.auth.viewer(session.requireAuthenticated());
+    return this.viewers.viewer(session.requireAuthenticated());
   }
 
   @Mutation(() => Viewer, { description: 'Returns the session cookie and its CSRF token' })
@@ -39,7 +42,7 @@ export class ViewerResolver {
   ): Promise<ViewerView> {
     if (!reply) throw new DrvsError('InvalidInput', 'sign in with an HTTP request, not over a WebSocket');
     const login = Login.parse({ name, password, code: code ?? undefined });
-    const { viewer, csrfToken, cookie } = await this.auth.login(login, clientOf(session.request));
+    const { viewer, csrfToken, cookie } = await this.signIns.login(login, clientOf(session.request));
     setSessionCookie(session.request, reply, cookie);
     return { ...viewer, csrfToken };
   }
@@ -53,20 +56,20 @@ export class ViewerResolver {
     @Args('user', { type: () => String, nullable: true }) user?: string | null,
   ): Promise<ViewerView> {
     const authenticated = session.requireChanger();
-    if (user && !tenant) return this.auth.viewAs(authenticated, { user });
-    if (tenant && !user) return this.auth.viewAs(authenticated, { tenant });
+    if (user && !tenant) return this.viewers.viewAs(authenticated, { user });
+    if (tenant && !user) return this.viewers.viewAs(authenticated, { tenant });
     throw new DrvsError('InvalidInput', 'give either a tenant or a user', { field: 'tenant' });
   }
 
   @Mutation(() => Boolean, { description: 'Stops viewing as a tenant or user' })
   async endViewAs(@Context() { session }: GraphqlContext): Promise<boolean> {
-    await this.auth.endViewAs(session.requireChanger());
+    await this.viewers.endViewAs(session.requireChanger());
     return true;
   }
 
   @Mutation(() => Boolean)
   async logout(@Context() { session, reply }: GraphqlContext): Promise<boolean> {
-    await this.auth.logout(session.requireChanger());
+    await this.signIns.logout(session.requireChanger());
     void reply?.clearCookie(SESSION_COOKIE, { path: cookiePath(session.request.raw) });
     return true;
   }
