@@ -24,6 +24,11 @@ import { DvosKindsController } from './dvos-kinds.controller.js';
 import { FirstUse } from './first-use.js';
 import { LifecycleExecutor } from './lifecycle-executor.js';
 import { QueueService } from './queue.service.js';
+import { SliceJobs } from './slice-jobs.js';
+import { StartRollback } from './start-rollback.js';
+import { StartSteps } from './start-steps.js';
+import { StartWait } from './start-wait.js';
+import { StopSteps } from './stop-steps.js';
 
 const SERVICES = [
   AddressChoice,
@@ -53,7 +58,7 @@ const SERVICES = [
     CandidatesController,
     DvosKindsController,
   ],
-  providers: SERVICES,
+  providers: [...SERVICES, SliceJobs, StartSteps, StartWait, StartRollback, StopSteps],
   exports: SERVICES,
 })
 export class DrvmsModule {}
