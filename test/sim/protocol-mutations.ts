@@ -1,6 +1,5 @@
 import {
   type CreateKernel,
-  type CreateProcessGroup,
   type CreateSwim,
   crc32c,
   DurableLog,
@@ -26,7 +25,6 @@ import {
 } from '@drvs/drvmm-core';
 import { EPISODE_MUTATIONS } from './episode-mutations.js';
 import { IPC_MUTATIONS } from './ipc-mutations.js';
-import { PROCESS_GROUP_MUTATIONS } from './process-group-mutations.js';
 
 /** A mistake that somebody could make in one of the protocols: the real code with one rule wrong. */
 export interface ProtocolMutation {
@@ -35,7 +33,6 @@ export interface ProtocolMutation {
   readonly createKernel?: CreateKernel;
   readonly cores?: Partial<EpisodeCores>;
   readonly createSwim?: CreateSwim;
-  readonly createProcessGroup?: CreateProcessGroup;
   /** Under which faults it shows soonest; all when not said. */
   readonly faults?: readonly FaultKind[];
   readonly faultEveryMs?: number;
@@ -379,7 +376,6 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
       })(options),
     faults: ['crash', 'partition', 'loss', 'pause'],
   },
-  ...PROCESS_GROUP_MUTATIONS,
   ...IPC_MUTATIONS,
   ...EPISODE_MUTATIONS,
 ];

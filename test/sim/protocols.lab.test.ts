@@ -20,8 +20,6 @@ function withMutation(mutation: ProtocolMutation, seed: number): Promise<Protoco
     cores: mutation.cores,
     createSwim: mutation.createSwim,
     withMembership: mutation.createSwim !== undefined,
-    createProcessGroup: mutation.createProcessGroup,
-    withProcessGroups: mutation.createProcessGroup !== undefined,
   });
 }
 

@@ -50,12 +50,6 @@ export {
 } from './devices/device-registry.js';
 export { DiskBackEnd } from './devices/disk-back-end.js';
 export type { DiskRequest } from './devices/disk-transfers.js';
-export { GroupOrder } from './groups/group-frame.js';
-export { GroupMutex, type MutexEffect } from './groups/group-mutex.js';
-export { GroupNode, type GroupNodeOptions } from './groups/group-node.js';
-export { groupMemberId } from './groups/member-id.js';
-export { DEFAULT_GROUP_TIMING, ProcessGroup } from './groups/process-group.js';
-export { ViewTraffic, type ViewTrafficOptions } from './groups/view-traffic.js';
 export {
   AMF_DONE,
   AMF_EMPTY,
@@ -113,16 +107,15 @@ export { FAULT_KINDS, type FaultKind } from './simulation/faults.js';
 export type { GroupParts } from './simulation/group-simulation.js';
 export type { CreateKernel } from './simulation/ipc-world.js';
 export type { CreateSwim } from './simulation/membership-simulation.js';
-export type { CreateProcessGroup } from './simulation/multicast-simulation.js';
 export {
   MAX_SIMULATED_NODES,
   NODES_PER_GROUP,
   type ProtocolSimulationReport,
   simulateProtocols,
 } from './simulation/protocol-simulation.js';
+export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './simulation/sync-service.js';
 export { World } from './simulation/world.js';
 export { SyncMachine } from './sync/sync-machine.js';
-export { SyncNode, type SyncNodeOptions } from './sync/sync-node.js';
 export {
   GateMode,
   MAX_LEASE_MS,
@@ -130,8 +123,6 @@ export {
   type SyncResult,
   SyncStatus,
 } from './sync/sync-operation.js';
-export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './sync/sync-service.js';
-export { SyncSession, type SyncSessionOptions } from './sync/sync-session.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';
 export { createTransport, LEFT_DRVM } from './transport/tls-transport.js';
 export { TokenBucket } from './transport/token-bucket.js';

@@ -14,7 +14,6 @@ export enum FrameProtocol {
   Membership = 1,
   Consensus = 2,
   Synchronization = 3,
-  Group = 4,
 }
 
 /** For the body of a frame, which checksumFrame makes whole where it is: one allocation, no copy. */

@@ -27,7 +27,17 @@ const isLockCall = (call: LockCall | GroupCall): call is LockCall => 'type' in c
 
 /** Processes that use the lock and group services while they are interrupted and die, and the services are replaced. */
 class CoordinationWorld {
-  readonly counts = { grants: 0, events: 0, waits: 0, handovers: 0, deaths: 0 };
+  readonly counts = {
+    grants: 0,
+    events: 0,
+    waits: 0,
+    handovers: 0,
+    deaths: 0,
+    views: 0,
+    deliveries: 0,
+    statesTaken: 0,
+    membersLeft: 0,
+  };
   readonly #random: SeededRandom;
   readonly #processes = new Map<Endpoint, Process>();
   readonly #lockAudit = new LockAudit();
@@ -194,6 +204,10 @@ class CoordinationWorld {
     else this.#groupAudit.succeeded(to, call, status, event);
     if (call.kind === 'acquire' || call.kind === 'wait') this.counts.grants++;
     if (event !== undefined) this.counts.events++;
+    if (call.kind === 'leave') this.counts.membersLeft++;
+    if (event?.kind === GroupEventKind.View) this.counts.views++;
+    if (event?.kind === GroupEventKind.Message) this.counts.deliveries++;
+    if (event?.kind === GroupEventKind.State) this.counts.statesTaken++;
     if (event?.kind === GroupEventKind.StateWanted) process.owesState = event.view;
   }
 

@@ -14,8 +14,8 @@ import {
   type RaftTiming,
 } from '../consensus/raft.js';
 import { SyncMachine } from '../sync/sync-machine.js';
-import { SyncService, type SyncServiceEvent, type SyncServiceOptions } from '../sync/sync-service.js';
 import { ConsensusAudit } from './consensus-audit.js';
+import { SyncService, type SyncServiceEvent, type SyncServiceOptions } from './sync-service.js';
 import { SyncWorkload } from './sync-workload.js';
 import { VirtualDisk } from './virtual-disk.js';
 import { Alarm, type SimulatedNode, type World } from './world.js';

@@ -14,7 +14,6 @@ import { type CreateKernel, IpcWorld } from './ipc-world.js';
 import { linkEpisode } from './link-world.js';
 import { type CreateSwim, MembershipSimulation } from './membership-simulation.js';
 import { migrationEpisode } from './migration-world.js';
-import { type CreateProcessGroup, MulticastSimulation } from './multicast-simulation.js';
 import { sensingEpisode } from './sensing-world.js';
 import { CALM, World } from './world.js';
 
@@ -34,9 +33,6 @@ export interface ProtocolSimulationOptions {
   readonly parts?: Partial<GroupParts>;
   readonly createSwim?: CreateSwim;
   readonly withMembership?: boolean;
-  readonly createProcessGroup?: CreateProcessGroup;
-  /** Process groups on the nodes of the consensus groups. */
-  readonly withProcessGroups?: boolean;
   readonly createKernel?: CreateKernel;
   readonly cores?: Partial<EpisodeCores>;
   /** Called with the progress now and then, from 0 to 1. */
@@ -74,6 +70,13 @@ const EPISODES: readonly { name: string; play: Episode | AsyncEpisode; times: nu
   { name: 'sensing', play: sensingEpisode, times: 1 },
   { name: 'coordination', play: coordinationEpisode, times: 1 },
 ];
+/** The counters of process groups, which `drvs sim protocols --json` reports without their episode's name. */
+const UNPREFIXED_COUNTERS: ReadonlySet<string> = new Set([
+  'views',
+  'deliveries',
+  'statesTaken',
+  'membersLeft',
+]);
 /** Clocks jump in every third group; the others are held to their leases. */
 const JUMPY_GROUP_EVERY = 3;
 const JUDGE_EVERY_EVENTS = 200_000;
@@ -87,7 +90,6 @@ class ProtocolSimulation {
   readonly #world: World;
   readonly #groups: GroupSimulation[] = [];
   readonly #membership: MembershipSimulation | null;
-  readonly #processGroups: MulticastSimulation[] = [];
   #areFaultsOver = false;
 
   constructor(options: ProtocolSimulationOptions) {
@@ -104,8 +106,6 @@ class ProtocolSimulation {
     for (let group = 0; group < groups; group++) {
       const nodes = world.nodes.slice(group * NODES_PER_GROUP, (group + 1) * NODES_PER_GROUP);
       this.#groups.push(new GroupSimulation(world, group + 1, nodes, parts));
-      if (options.withProcessGroups === false) continue;
-      this.#processGroups.push(new MulticastSimulation(world, group + 1, nodes, options.createProcessGroup));
     }
   }
 
@@ -163,7 +163,8 @@ class ProtocolSimulation {
         const seed = world.random.u32();
         try {
           const counts = await play(seed, this.#options.faults, cores);
-          for (const [what, count] of Object.entries(counts)) world.count(`${name}.${what}`, count);
+          for (const [what, count] of Object.entries(counts))
+            world.count(UNPREFIXED_COUNTERS.has(what) ? what : `${name}.${what}`, count);
         } catch (error) {
           world.violation(`${name}, episode ${seed}: ${(error as Error).message}`);
         }
@@ -231,12 +232,9 @@ class ProtocolSimulation {
         });
         return;
       }
-      case 'change': {
-        const processGroup = this.#processGroups[group.group - 1];
-        if (processGroup !== undefined && random.isLucky(0.5)) processGroup.disturb();
-        else group.disturb();
+      case 'change':
+        group.disturb();
         return;
-      }
       case 'loss': {
         this.#world.network.loss = random.between(0.1, 0.5);
         this.#world.after(random.between(100, 600), () => {
@@ -285,14 +283,11 @@ class ProtocolSimulation {
     for (const host of hosts) host.crash(isPowerCut);
     const member = this.#membership?.hosts[index];
     member?.crash();
-    const processes = this.#processGroups.flatMap(({ hosts: all }) => all.filter((one) => one.node === node));
-    for (const one of processes) one.crash();
     this.#world.after(downMs, () => {
       node.isUp = true;
       node.life++;
       for (const host of hosts) host.start();
       member?.start();
-      for (const one of processes) one.start();
       for (const { workload } of this.#groups) {
         for (const client of workload.clients) if (client.node === node) client.resume();
       }
@@ -337,7 +332,6 @@ class ProtocolSimulation {
         host.isSlow = false;
       }
     }
-    for (const one of this.#processGroups) one.heal();
     const endMs = world.nowMs + HEAL_MS;
     let nextCheckMs = world.nowMs + HEAL_CHECK_MS;
     let wrong: string[] = ['nobody looked'];
@@ -357,10 +351,6 @@ class ProtocolSimulation {
     for (const group of this.#groups) {
       const reason = group.unhealed();
       if (reason !== null) wrong.push(`group ${group.group}: ${reason}`);
-    }
-    for (const group of this.#processGroups) {
-      const reason = group.unhealed();
-      if (reason !== null) wrong.push(`process group ${group.group}: ${reason}`);
     }
     wrong.push(...(this.#membership?.wrongBeliefs() ?? []));
     return wrong;

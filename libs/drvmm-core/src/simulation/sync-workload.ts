@@ -1,5 +1,4 @@
 import { ByteReader } from '../codec/byte-cursor.js';
-import { SyncClient, type SyncClientEffect, type SyncClientOptions } from '../sync/sync-client.js';
 import { GateMode, type SyncOperation, type SyncResult, SyncStatus } from '../sync/sync-operation.js';
 import {
   checkLinearizable,
@@ -9,6 +8,7 @@ import {
   registerModel,
   withoutUnseen,
 } from './linearizability.js';
+import { SyncClient, type SyncClientEffect, type SyncClientOptions } from './sync-client.js';
 import { Alarm, type SimulatedNode, type World } from './world.js';
 
 /** Operations on one register before the next one is used: what a history is judged by must stay small. */

@@ -1,8 +1,7 @@
 import { CodecGarbage } from '../codec/byte-cursor.js';
 import { Replica, type ReplicaEffect, type ReplicaEvent, type ReplicaOptions } from '../consensus/replica.js';
 import { SlidingMap } from '../consensus/sliding-map.js';
-import { decodeSyncFrame, encodeResponse, encodeSyncFrame, type SyncFrame } from './sync-frame.js';
-import { SyncMachine } from './sync-machine.js';
+import { SyncMachine } from '../sync/sync-machine.js';
 import {
   decodeCommand,
   decodeQuestion,
@@ -10,7 +9,8 @@ import {
   encodeCommand,
   SyncStatus,
   stampCommand,
-} from './sync-operation.js';
+} from '../sync/sync-operation.js';
+import { decodeSyncFrame, encodeResponse, encodeSyncFrame, type SyncFrame } from './sync-frame.js';
 
 /**
  * A replica of the synchronization group, and what clients say to it. Sans-I/O; owes and gets what a Replica does,

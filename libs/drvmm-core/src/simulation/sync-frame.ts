@@ -1,7 +1,7 @@
 import { type ByteReader, CodecGarbage } from '../codec/byte-cursor.js';
 import { bodyWriter, checksumFrame, FrameProtocol, openFrame } from '../codec/checked-frame.js';
 import { MAX_COMMAND_BYTES, type ReplicaId } from '../consensus/log-entry.js';
-import { readResult, type SessionId, type SyncResult, writeResult } from './sync-operation.js';
+import { readResult, type SessionId, type SyncResult, writeResult } from '../sync/sync-operation.js';
 
 const VERSION = 1;
 

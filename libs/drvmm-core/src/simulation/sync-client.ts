@@ -1,7 +1,6 @@
 import { CodecGarbage } from '../codec/byte-cursor.js';
 import type { ReplicaId } from '../consensus/log-entry.js';
 import { SlidingMap } from '../consensus/sliding-map.js';
-import { decodeSyncFrame, encodeSyncFrame, type SyncFrame } from './sync-frame.js';
 import {
   type Acknowledgement,
   encodeCommand,
@@ -13,7 +12,8 @@ import {
   type SyncResult,
   SyncStatus,
   syncResult,
-} from './sync-operation.js';
+} from '../sync/sync-operation.js';
+import { decodeSyncFrame, encodeSyncFrame, type SyncFrame } from './sync-frame.js';
 
 /**
  * One session's side of synchronization. Sans-I/O: opens the session, keeps it alive, repeats what has no response

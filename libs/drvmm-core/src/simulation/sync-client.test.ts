@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { recoverLog } from '../consensus/durable-log.js';
 import { DEFAULT_RAFT_TIMING } from '../consensus/raft.js';
+import { GateMode, type SyncOperation, type SyncResult, SyncStatus } from '../sync/sync-operation.js';
 import { SyncClient, type SyncClientEvent } from './sync-client.js';
-import { GateMode, type SyncOperation, type SyncResult, SyncStatus } from './sync-operation.js';
 import { SyncService, type SyncServiceEvent } from './sync-service.js';
 
 const LEADER = 1;
