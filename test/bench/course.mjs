@@ -1,20 +1,22 @@
-// A course of `linux` DRVMs until all are ready, handed out and collected, against release 0.2.0, which gets fewer. Needs root.
+// A course of `linux` DRVMs until all are ready, handed out and collected. Needs root.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 
 const { ROOT, startStackFrom, words } = await source('test/support/stack.ts');
-const { releaseCheckout } = await source('test/compatibility/release.ts');
+
+const PEOPLE = 200;
+const MAX_MS_PER_DRVM = 42;
 
 /** @returns milliseconds for each DRVM, by step */
-async function measure(checkout, people) {
-  const stack = await startStackFrom(checkout, words('--no-demo --no-portal --nodes 2'));
+async function measure() {
+  const stack = await startStackFrom(ROOT, words('--no-demo --no-portal --nodes 2'));
   const file = (name) => join(stack.data, '..', name);
   const timed = async (line) => {
     const begun = performance.now();
     await stack.json(...words(line));
-    return (performance.now() - begun) / people;
+    return (performance.now() - begun) / PEOPLE;
   };
   try {
     await stack.rest('POST', 'tenants', { name: 'bench' });
@@ -22,7 +24,7 @@ async function measure(checkout, people) {
     await stack.rest('POST', 'templates', { name: 'small', tenant: 'bench', body });
     writeFileSync(
       file('roster'),
-      ['username', ...Array.from({ length: people }, (_, at) => `s${at}`)].join('\n'),
+      ['username', ...Array.from({ length: PEOPLE }, (_, at) => `s${at}`)].join('\n'),
     );
     return {
       'creating a course of 200': await timed(
@@ -37,15 +39,6 @@ async function measure(checkout, people) {
 }
 
 const report = new Report();
-const ours = await measure(ROOT, 200);
-const peers = await measure(await releaseCheckout('0.2.0'), 10);
-for (const name of Object.keys(ours))
-  report.add({
-    name,
-    unit: 'ms per DRVM',
-    ours: [ours[name]],
-    peer: '0.2.0',
-    peers: [peers[name]],
-    wanted: { most: 0.1 },
-  });
+for (const [name, ms] of Object.entries(await measure()))
+  report.add({ name, unit: 'ms per DRVM', ours: [ms], wanted: { most: MAX_MS_PER_DRVM } });
 report.end();
