@@ -194,7 +194,7 @@ export class ApiClient {
         silenceMs: options.silenceMs,
         livenessUrl: new URL(`${this.url}/healthz`),
       });
-      // An API of the first release logs under an id of its own.
+      // A proxy's own response has no such header, and the API has then logged nothing.
       commandRequest.hasResponse ||= response.headers[REQUEST_ID_HEADER] === commandRequest.id;
       if (response.statusCode! >= 400) throw await problemOf(response, this.url);
       return response;

@@ -1,4 +1,3 @@
-import type { RouteRequest } from '@drvs/client';
 import { type BackupView, type OperationView, RESTORE_UNDO_DAYS } from '@drvs/contracts';
 import { parseCpu, parseDiskGiB, parseMemoryMiB, parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
@@ -174,26 +173,11 @@ function registerRestore(backup: Command, shell: Shell): void {
           yes,
         );
       const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost, ifNewest: id !== which.toLowerCase() };
-      const ended = await shell.ended(await startRestore(shell, id, body), wait);
+      const ended = await shell.ended(await shell.api.post('/backups/{id}/restore', { id, body }), wait);
       if (!ended) return;
       noteWarnings(shell, ended.result);
       shell.result({ ...(ended.result as Restored), createdAt }, describeRestored);
     });
-}
-
-/** An API of 0.2.0 does not know `ifNewest`. */
-async function startRestore(
-  { api }: Shell,
-  id: string,
-  { ifNewest, ...body }: NonNullable<RouteRequest<'post', '/backups/{id}/restore'>['body']>,
-): Promise<OperationView> {
-  try {
-    return await api.post('/backups/{id}/restore', { id, body: { ...body, ifNewest } });
-  } catch (error) {
-    const { code, message } = bodyOf(error);
-    if (code !== 'InvalidInput' || !message.includes('ifNewest')) throw error;
-    return api.post('/backups/{id}/restore', { id, body });
-  }
 }
 
 interface Restored {
@@ -237,7 +221,7 @@ async function restoreLost(shell: Shell): Promise<void> {
           `it has no backup, and is ${drvm.state}${drvm.detail && `: ${drvm.detail}`}`,
         );
       const { result } = await followWhenFree(shell, () =>
-        startRestore(shell, newest.id, { ifLost: true, ifNewest: true }),
+        shell.api.post('/backups/{id}/restore', { id: newest.id, body: { ifLost: true, ifNewest: true } }),
       );
       noteWarnings(shell, result);
       return { ...(result as Restored), createdAt: newest.createdAt };

@@ -16,11 +16,10 @@ const ACTIONS: Record<UpgradeNodeView['action'], string> = {
   skip: 'left out until it is up',
 };
 
-/** An API of the first release does not report the containers' versions. */
 export const versionsOf = ({
   agentVersion,
-  containerVersions = [],
-}: Pick<NodeView, 'agentVersion'> & { containerVersions?: string[] }): string =>
+  containerVersions,
+}: Pick<NodeView, 'agentVersion' | 'containerVersions'>): string =>
   containerVersions.length === 0
     ? agentVersion
     : `${agentVersion} (containers ${containerVersions.join(', ')})`;

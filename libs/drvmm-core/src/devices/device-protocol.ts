@@ -24,7 +24,7 @@ export const DEVICE_AT_ONCE = 1;
 export const DEVICE_AFRESH = 2;
 /** Of WRITE to a disk: as if a FLUSH came with it. */
 export const DEVICE_DURABLE = 4;
-/** Of READ: all that the back end keeps, at once, and nothing from the device. Its length is 0, which older releases refuse. */
+/** Of READ: all that the back end keeps, at once, and nothing from the device. Its length is 0. */
 export const DEVICE_KEPT = 8;
 
 export interface DeviceRequest {

@@ -49,8 +49,6 @@ export class Overflow {
     null;
   /** What peers have said of their disks, which is newer than the spec. */
   readonly #disks = new Map<number, number>();
-  /** Peers of a release that knows no extents, and could not be a replica or a primary of a DRVM that has some. */
-  readonly #outdated = new Set<number>();
   /** What the files took when the restore that is in progress began. They are about to go. */
   #replacedBytes = 0;
   #woken: PromiseWithResolvers<void> | null = null;
@@ -74,7 +72,7 @@ export class Overflow {
 
   /** What the slices that stay can hold together, with all copies. */
   #spreadBytes(spec: ContainerSpec): number {
-    const isOff = spec.peers.some(({ index, diskGiB }) => diskGiB === undefined || this.#outdated.has(index));
+    const isOff = spec.peers.some(({ diskGiB }) => diskGiB === undefined);
     if (isOff) return 0;
     const sizes = spec.peers.flatMap(({ index, isRetiring }) =>
       isRetiring ? [] : this.#diskOf(spec, index),
@@ -240,15 +238,6 @@ export class Overflow {
     const { storage, placer } = this.#active!;
     const { extents } = storage;
     const isOn = () => this.#spreadBytes(this.parts.spec) > 0;
-    if (this.#outdated.has(to) && extents.map.layouts.size > 0) {
-      throw new DrvsError(
-        'StateConflict',
-        msg`the container on ${this.parts.nodes.nameOf(to)} is of an earlier release`,
-        {
-          hint: 'Upgrade its agent, then stop and start the DRVM.',
-        },
-      );
-    }
     if (!isOn() || !(this.#isSpread(storage) || this.#needsSmallerSuccessor(storage)))
       return extents.localBytes;
     placer.refresh();
@@ -358,10 +347,8 @@ export class Overflow {
       if (this.parts.state === 'stopping') await this.#closed.promise;
       return {};
     });
-    this.#outdated.delete(peer);
-    this.#announceDisk(rpc, this.parts.spec, false).catch((error: unknown) => {
-      if (DrvsError.from(error).code === 'NotFound') this.#outdated.add(peer);
-    });
+    // A peer that misses this has lost its link, and is told again on the next one.
+    this.#announceDisk(rpc, this.parts.spec, false).catch(() => {});
   }
 
   #announceDisk(rpc: RpcPeer, { limits: { diskGiB } }: ContainerSpec, isShrink: boolean): Promise<unknown> {

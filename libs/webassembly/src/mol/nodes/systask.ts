@@ -73,11 +73,10 @@ const NodeCounters = z.object({
   cpuMilli: z.int(),
   /** Processes that wait for a turn. */
   runnable: z.int(),
-  /** A container of an earlier release does not say. */
-  drivers: DriverRecord.default({ restarts: 0, lastFailure: '' }),
-  tasks: z.array(TaskRecord).default([]),
+  drivers: DriverRecord,
+  tasks: z.array(TaskRecord),
   /** Calls that the copies of servers there have served instead of the primary. */
-  reads: Reads.default({ vfs: 0, pm: 0 }),
+  reads: Reads,
 });
 export type NodeCounters = z.infer<typeof NodeCounters>;
 

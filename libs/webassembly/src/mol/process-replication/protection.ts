@@ -506,7 +506,7 @@ export class Protection {
         }
         return;
       } catch (error) {
-        // It does not know this primary yet; a container of an earlier release has no backups.
+        // It does not know this primary yet.
         if (!NO_RESPONSE.has(DrvsError.from(error).code)) return;
         await this.#o.sleep(RETRY_MS);
       }

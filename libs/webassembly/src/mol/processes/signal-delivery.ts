@@ -75,9 +75,6 @@ export class SignalDelivery {
     } catch (error) {
       const { code } = DrvsError.from(error);
       if (code === 'TooManyRequests') await this.#toNode(index, members, signal);
-      // A container of an earlier release has no such call.
-      else if (code === 'NotFound')
-        await Promise.allSettled(members.map((member) => this.toProcess(member, signal)));
     }
   }
 

@@ -10,8 +10,8 @@ const KeptPath = z
     /^(vfs\/metadata|vfs\/data\/[0-9a-f]{2}\/[0-9a-f]{2,14}|vfs\/sums\/[0-9a-f]{1,14}|tty\/\d{1,10}\.\d{1,16}|processes\.jsonl)$/,
   )
   .or(z.string().regex(IMAGE_PATH));
-/** `isServing`: the speaker has the files open as the primary. An earlier release does not say. */
-const Known = HomePlace.extend({ isServing: z.boolean().default(true) });
+/** `isServing`: the speaker has the files open as the primary. */
+const Known = HomePlace.extend({ isServing: z.boolean() });
 const Offset = z.number().int().min(0);
 
 /**

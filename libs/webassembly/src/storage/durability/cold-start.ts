@@ -180,8 +180,7 @@ export class ColdStart {
       ?.call('storage.survey', {})
       .then(
         ({ result }) => Report.parse(result).role === 'primary',
-        // A container of an earlier release resumes by itself.
-        (error: unknown) => DrvsError.from(error).code === 'NotFound',
+        () => false,
       );
     if (isServing) this.#serving = session;
     return isServing === true;
