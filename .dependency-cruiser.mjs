@@ -7,8 +7,8 @@ const mayImport = {
   'libs/policy': ['contracts'],
   'libs/client': ['contracts'],
   'libs/drvmm-core': ['contracts'],
-  'libs/dvos': ['contracts', 'drvmm-core', 'policy', 'webassembly'],
-  // A plug-in of libs/dvos. Two rules below limit the imports between them.
+  'libs/dvos': ['contracts', 'drvmm-core', 'policy'],
+  // A plug-in of libs/dvos. Two rules below limit what it imports, and what imports it.
   'libs/webassembly': ['contracts', 'drvmm-core', 'dvos'],
 };
 const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'webassembly', 'client'];
@@ -152,13 +152,13 @@ export default {
     ...layerRules('webassembly', webassemblyMayImport),
     {
       name: 'webassembly-is-frozen',
-      comment: 'libs/dvos registers its kinds and re-exports its released names. No other source imports it.',
+      comment: 'The agent registers its kinds. No other source imports it.',
       severity: 'error',
       from: {
         path: '^(apps|libs)/',
-        pathNot: ['^libs/webassembly/', '^libs/dvos/src/(index|kinds|loader)\\.ts$'],
+        pathNot: ['^libs/webassembly/', '^apps/node-agent/src/kinds\\.ts$'],
       },
-      to: { path: ['^libs/webassembly/', '^libs/dvos/src/loader\\.ts$'] },
+      to: { path: '^libs/webassembly/' },
     },
     {
       name: 'webassembly-imports-only-driver-and-processes',

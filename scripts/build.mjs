@@ -58,7 +58,7 @@ function files(folder, skipped) {
 
 /**
  * Modules in a library's dist/ that only import another one. A container outlives an upgrade or a rollback of its agent
- * and starts vCPU threads from the installed files, so their entry point has the same path in every release.
+ * and starts vCPU threads from the installed files. Containers of 0.5.0 load this path.
  */
 const FORWARDERS = {
   'libs/dvos': { 'wasm/kernel/vcpu/main.js': '../../../../../webassembly/dist/wasm/kernel/vcpu/main.js' },

@@ -17,9 +17,10 @@ import {
   type RpcContext,
 } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
-import { createContainer, type DvosContainer } from '@drvs/dvos';
+import type { DvosContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/webassembly/loader';
 import type { z } from 'zod';
+import { createContainer } from '../../apps/node-agent/src/kinds.js';
 import type { Supervision } from '../../libs/webassembly/src/mol/servers/rs/rs.js';
 import { freePort } from '../support/ports.js';
 import { Authority, type Identity } from './authority.js';

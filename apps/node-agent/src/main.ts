@@ -6,13 +6,13 @@ import {
   tuneGcForTransfers,
 } from '@drvs/drvmm-core/host';
 import { initPool } from '@drvs/drvmm-core/storage';
-import { DVOS_DRIVERS } from '@drvs/dvos';
 import { SettingsError } from '@drvs/input';
 import { Agent } from './agent.js';
 import { parseCommand, parseConfig, USAGE } from './config.js';
 import { DataFolder } from './data-folder.js';
 import { joinCluster } from './enrolment/join.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
+import { DVOS_DRIVERS } from './kinds.js';
 import { createLog } from './log.js';
 import { AGENT_VERSION } from './version.js';
 

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type ContainerEvent, DrvsError, type RpcContext } from '@drvs/contracts';
 import { Semaphore } from '@drvs/drvmm-core/async';
-import { LOADER_VERSION } from '@drvs/dvos';
 import {
   type CgroupFindings,
   detectCgroups,
@@ -24,6 +23,7 @@ import type { DataFolder } from './data-folder.js';
 import { findGpus } from './inventory/cdi.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
 import { NvidiaNodes } from './inventory/nvidia-nodes.js';
+import { LOADER_VERSION } from './kinds.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
 import type { Log } from './log.js';

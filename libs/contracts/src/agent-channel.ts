@@ -123,8 +123,6 @@ export const KnownNode = z.object({
 export type KnownNode = z.infer<typeof KnownNode>;
 /** Of a large cluster an agent reports this many others: those that are missing, and those that it heard last. */
 export const MAX_KNOWN_NODES = 16;
-/** @deprecated Use MAX_KNOWN_NODES. @alias */
-export const KNOWN_NODES_TOLD = MAX_KNOWN_NODES;
 
 /** Who belongs to the cluster. Numbers are given once: one up to `lastNumber` that no member has was removed. */
 export const Roster = z.object({

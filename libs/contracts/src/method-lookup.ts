@@ -44,12 +44,8 @@ export function isRepeatable(method: ContainerMethod, params: unknown): boolean 
     : retry !== 'unsafe';
 }
 
-type Five<T> = [T, T, T, T, T];
-type AtLeast15<T> = [...Five<T>, ...Five<T>, ...Five<T>, ...T[]];
-/** A container serves no other method on a direct link. Release 0.4 exported this as a tuple of 15. */
-export const LINK_METHODS = methodsWhere(({ route }) => route === 'link' || route === 'blocks') as AtLeast15<
-  MethodWith<{ route: 'link' | 'blocks' }>
->;
+/** A container serves no other method on a direct link. */
+export const LINK_METHODS = methodsWhere(({ route }) => route === 'link' || route === 'blocks');
 
 /** An agent serves no other method on its direct link. */
 export const AGENT_LINK_METHODS = (Object.keys(AgentMethods) as AgentMethod[]).filter((method) =>

@@ -76,29 +76,15 @@ export { CompressionChoice } from './migration/compression-choice.js';
 export * from './migration/coordinator.js';
 export {
   Failover,
-  /** @deprecated Use `Failover`. */
-  Failover as Succession,
   type FailoverEffect,
-  /** @deprecated Use `FailoverEffect`. */
-  type FailoverEffect as SuccessionEffect,
 } from './replication/failover.js';
 export {
   isSameMember,
   type Member as ReplicaSetMember,
-  /** @deprecated Use `ReplicaSetMember`. */
-  type Member as CharterMember,
   ReplicaSetCommand,
-  /** @deprecated Use `ReplicaSetCommand`. */
-  ReplicaSetCommand as CharterCommand,
   type ReplicaSetConfig,
-  /** @deprecated Use `ReplicaSetConfig`. */
-  type ReplicaSetConfig as Charter,
   ReplicaSetMachine,
-  /** @deprecated Use `ReplicaSetMachine`. */
-  ReplicaSetMachine as CharterMachine,
   readReplicaSetConfig,
-  /** @deprecated Use `readReplicaSetConfig`. */
-  readReplicaSetConfig as readCharter,
 } from './replication/replica-set-config.js';
 export { DecayingAverage } from './sensing/decaying-average.js';
 export { type KnownLoad, LoadBoard, type NodeLoad } from './sensing/load-board.js';

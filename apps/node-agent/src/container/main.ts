@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { ContainerSpec, capabilitiesOf, DrvsError, LINK_METHODS, LinkTicket } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
 import { preventExitDeadlock } from '@drvs/drvmm-core/host';
-import { createContainer } from '@drvs/dvos';
 import { openDirectLink } from '../channel/direct-link.js';
 import { EventBacklog } from '../channel/event-backlog.js';
+import { createContainer } from '../kinds.js';
 import {
   API_HOST_VARIABLE,
   CONTAINER_EXIT,

@@ -7,9 +7,9 @@ import {
   PRE_COPY_TRAIT,
   type ResourceAmounts,
 } from '@drvs/contracts';
-import { fingerprintHost } from '@drvs/dvos';
 import { cpuFlags, hasSoftDirty, listNames, readText } from '@drvs/dvos/host';
 import type { AgentConfig } from '../config.js';
+import { fingerprintHost } from '../kinds.js';
 import { type DeclaredDevice, discoverDevices } from './devices.js';
 import { discoverInterfaces } from './interfaces.js';
 import { networkCapacity } from './network-capacity.js';

@@ -1,7 +1,7 @@
 import type { ContainerSpec, CpuProfile, Verdict } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
-import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
+import type { DvosHost, HostSlice } from '@drvs/dvos';
 import {
   checkAddress,
   diagnosePrograms,
@@ -11,6 +11,7 @@ import {
   requireUplink,
   type VersionedProgram,
 } from '@drvs/dvos/host';
+import { DVOS_DRIVERS } from '../kinds.js';
 
 /** The host halves of the registered drivers. A kind that has none needs only its container's process. */
 export class Drivers {

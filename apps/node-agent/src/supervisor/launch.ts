@@ -1,6 +1,7 @@
 import type { ContainerSpec } from '@drvs/contracts';
-import { DVOS_DRIVERS, type Launch } from '@drvs/dvos';
+import type { Launch } from '@drvs/dvos';
 import { type Cgroup, commandInGroup, giveUpPrivileges, type Privileges } from '@drvs/dvos/host';
+import { DVOS_DRIVERS } from '../kinds.js';
 import { FOLDER_ARGUMENT, LISTEN_ARGUMENT } from './drvm-folder.js';
 
 /**

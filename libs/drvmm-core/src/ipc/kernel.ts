@@ -855,21 +855,6 @@ export class IpcKernel {
     this.#parts.primaryChange.becomePrimary(places);
   }
 
-  /** @deprecated Use `awaitsPrimary`. */
-  set awaitsHome(isSo: boolean) {
-    this.awaitsPrimary = isSo;
-  }
-
-  /** @deprecated Use `setPrimary`. */
-  setHome(index: number): void {
-    this.setPrimary(index);
-  }
-
-  /** @deprecated Use `becomePrimary`. */
-  becomeHome(places: Parameters<IpcKernel['becomePrimary']>[0]): void {
-    this.becomePrimary(places);
-  }
-
   /** Messages passed here or sent away since the start, and the latency of late (CallTimer). */
   get usage(): { messages: number; latencyUs: number } {
     const { localMessages, framesSent } = this.counters;

@@ -2,8 +2,6 @@
 export {
   ConsensusNode,
   MAX_VOTERS,
-  /** @deprecated Use `MAX_VOTERS`. */
-  MAX_VOTERS as VOTERS_MOST,
 } from '../consensus/consensus-node.js';
 export { groupOfRaftFrame } from '../consensus/raft-message.js';
 export { DecayingAverage } from '../sensing/decaying-average.js';

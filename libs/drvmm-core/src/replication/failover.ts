@@ -65,11 +65,6 @@ export class Failover {
     return this.#role === 'home' ? (this.#config?.followers ?? []) : [];
   }
 
-  /** @deprecated Use `inSync`. */
-  get inStep(): readonly Member[] {
-    return this.inSync;
-  }
-
   get hasFollowers(): boolean {
     return this.#followers.size > 0;
   }
@@ -160,11 +155,6 @@ export class Failover {
   primaryLost(): FailoverEffect[] {
     this.#isPrimaryLost = true;
     return this.#goOn();
-  }
-
-  /** @deprecated Use `primaryLost`. */
-  homeLost(): FailoverEffect[] {
-    return this.primaryLost();
   }
 
   answered(config: ReplicaSetConfig | null): FailoverEffect[] {

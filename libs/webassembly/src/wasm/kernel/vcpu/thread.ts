@@ -20,8 +20,8 @@ import {
 /** What a thread needs of the container's memory: its engine, its stacks, and memories that wait for its collector. */
 export const THREAD_BYTES = 16 * 1024 * 1024;
 
-/** This path is the same in every release; `scripts/build.mjs` writes a module there that imports `main.ts`. */
-const MAIN = new URL('../../../../../dvos/dist/wasm/kernel/vcpu/main.js', import.meta.url);
+/** A container outlives an upgrade and starts threads from the installed files, so this path must not change. */
+const MAIN = new URL('./main.js', import.meta.url);
 
 const grow = (process: GuestProcess, pages: number): number =>
   mustWaitToGrow(process, pages) ? MUST_WAIT : growMemory(process, pages);

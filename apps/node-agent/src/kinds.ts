@@ -3,14 +3,18 @@
  * container's bundle no host half.
  */
 import type { DvosKind } from '@drvs/contracts';
-import type { MolContainerOptions } from '@drvs/webassembly';
-import { BatchContainer, MolContainer, wasmDriver } from '@drvs/webassembly';
-import type { ContainerOptions, DvosContainer } from './driver/container.js';
-import type { DvosDriver } from './driver/driver.js';
-import { LinuxContainer } from './linux/container.js';
-import { linuxDriver } from './linux/driver.js';
-import { VmContainer } from './vm/container.js';
-import { vmDriver } from './vm/driver.js';
+import {
+  type ContainerOptions,
+  type DvosContainer,
+  type DvosDriver,
+  LinuxContainer,
+  linuxDriver,
+  VmContainer,
+  vmDriver,
+} from '@drvs/dvos';
+import { BatchContainer, MolContainer, type MolContainerOptions, wasmDriver } from '@drvs/webassembly';
+
+export { LOADER_VERSION } from '@drvs/webassembly';
 
 export const DVOS_DRIVERS: Record<DvosKind, DvosDriver> = {
   mol: wasmDriver,

@@ -1,2 +1,0 @@
-/** Keeps the released subpath `@drvs/dvos/loader`. */
-export * from '@drvs/webassembly/loader';
