@@ -90,6 +90,7 @@ const apiLayers = {
     'resize',
     'allocations',
     'containers',
+    'drain',
     'devices',
     'runs',
     'placement',

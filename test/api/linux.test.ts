@@ -50,8 +50,10 @@ const rest = (method, path, body, token = started.admin) => cluster.rest(token, 
 /** A job queue whose other slices have no room. */
 const FULL_QUEUE = {
   'job.saved': () => tasks.flatMap(({ job, detail }) => (detail ? { job, state: 'held', detail } : [])),
-  'job.planDrain'({ node, saves }) {
+  'job.planDrain'({ node, saves, targets, isForced }) {
     const here = tasks.filter((each) => each.node === node);
+    if (isForced)
+      return { moves: here.map(({ pid }) => ({ pid, to: targets.toSorted().at(-1) })), saves: [], waits: [] };
     tasks = tasks.filter(({ isEnding }) => !isEnding);
     const saved = here.filter(({ job }) => job && saves);
     return {
@@ -408,6 +410,22 @@ describe('a task that turns out to be pinned during a drain', () => {
     TEST_MS,
   );
 });
+
+test(
+  'the tasks of a node that leaves its DRVM go where the queue says, also one that starts meanwhile',
+  async () => {
+    await nodes('n1', 'n2', 'n3');
+    await create({ nodes: ['n1', 'n2', 'n3'] });
+    tasks = [task(1, 'n1'), task(2, 'n3')];
+    duringMove = async () => {
+      duringMove = undefined;
+      tasks.push(task(3, 'n1'));
+    };
+    await succeeds(rest('PATCH', 'drvms/lab', { nodes: { remove: ['n1'] } }));
+    expect(tasks.map(({ node }) => node)).toEqual(['n3', 'n3', 'n3']);
+  },
+  TEST_MS,
+);
 
 test(
   'previews, drains and resizes keep a task from a CPU with a larger xsave area',

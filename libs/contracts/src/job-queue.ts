@@ -319,11 +319,19 @@ export const JobMethods = {
     params: QueueLease.extend({ key: z.string().max(200), durationMs: z.int().min(0).max(60_000) }),
     result: z.object({}),
   },
-  /** Changes nothing. `targets` are the nodes with a compatible CPU; the default is all nodes. */
+  /**
+   * Changes nothing. `targets` are the nodes with a compatible CPU; the default is all nodes. With `isForced`, the slice leaves
+   * in any case: no task is checked or saved, and each gets a target even if no target has room for it.
+   */
   'job.planDrain': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
     tags: ['routine'],
-    params: z.object({ node: z.string(), saves: z.boolean(), targets: z.array(z.string()).optional() }),
+    params: z.object({
+      node: z.string(),
+      saves: z.boolean(),
+      targets: z.array(z.string()).optional(),
+      isForced: z.boolean().optional(),
+    }),
     result: JobDrainPlan,
   },
   /**

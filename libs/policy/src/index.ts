@@ -8,6 +8,7 @@ export {
   inPlacingOrder,
   placeGroup,
   planEmptying,
+  planForcedEmptying,
   type TargetRoom,
   type TaskGroup,
 } from './jobs/empty-slice.js';

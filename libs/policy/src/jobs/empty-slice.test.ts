@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { planEmptying } from './empty-slice.js';
+import { planEmptying, planForcedEmptying } from './empty-slice.js';
 import { copyOf, occupy } from './place-job.js';
 
 const amounts = (node, memoryMiB, cpus = 1) => ({ node, memoryMiB, cpus, gpus: 0 });
@@ -30,6 +30,15 @@ test('the smallest job that makes room for a login is saved, and none if that wo
     saves: [],
     waits: [login(501)],
   });
+});
+
+test('a slice that leaves in any case overcommits CPUs, and uses a closed node only for lack of memory', () => {
+  const groups = [100, 300, 50].flatMap((memoryMiB, id) => groupsOf(jobOn('drained', id, memoryMiB)));
+  const rooms = [room('no-cpus', 200, 0), room('small', 60)];
+  const targets = (...more) => planForcedEmptying({ groups, rooms }, ...more).moves.map(({ to }) => to);
+  expect(targets('closed')).toEqual(['closed', 'no-cpus', 'small']);
+  expect(targets()[0]).toBe('no-cpus');
+  expect(planForcedEmptying({ groups, rooms: [] }).waits).toHaveLength(3);
 });
 
 test('every task is in one list, no room is overfilled, and no job that may be saved waits', () => {

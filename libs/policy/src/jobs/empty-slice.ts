@@ -80,6 +80,31 @@ export function planEmptying({ groups, rooms, savable }: SliceToEmpty): Emptying
   return plan;
 }
 
+/**
+ * Empties a slice that leaves in any case. A group that fits nowhere goes where most memory is free, which overcommits the CPUs
+ * there. Its migration is refused if the memory is really lacking.
+ * @param lastResort a node that offers jobs no room, such as a cordoned one. It gets what no room has the memory for.
+ */
+export function planForcedEmptying(
+  { groups, rooms }: Omit<SliceToEmpty, 'savable'>,
+  lastResort?: string,
+): EmptyingPlan {
+  const free = copyOf(rooms);
+  const overcommit = ({ need }: TaskGroup): string | undefined => {
+    const [room] = free.toSorted((a, b) => b.memoryMiB - a.memoryMiB);
+    const node = room && room.memoryMiB >= need.memoryMiB ? room.node : (lastResort ?? room?.node);
+    if (node !== undefined) occupy(free, [{ ...need, node }]);
+    return node;
+  };
+  const plan: EmptyingPlan = { moves: [], saves: [], waits: [] };
+  for (const group of groups.toSorted((a, b) => b.need.memoryMiB - a.need.memoryMiB)) {
+    const to = placeGroup(group, free) ?? overcommit(group);
+    if (to === undefined) plan.waits.push(group);
+    else plan.moves.push({ group, to });
+  }
+  return plan;
+}
+
 /** Tasks outside jobs first, then the largest first. */
 export const inPlacingOrder = (groups: readonly TaskGroup[]): TaskGroup[] =>
   groups.toSorted(

@@ -6,6 +6,7 @@ import { Prisma, type SliceChange } from '../../gen/client.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
+import { SliceMove } from '../drain/slice-move.js';
 import type { SliceTerms } from '../state/container-spec.js';
 
 export type SliceChangeKind = 'resize' | 'add' | 'remove' | 'move' | 'rebuild';
@@ -15,24 +16,6 @@ const Terms: z.ZodType<SliceTerms> = z.object({
   ceiling: z.custom<ResourceAmounts>(),
   held: z.custom<ResourceAmounts>(),
 });
-export const SliceMove = z.object({
-  processes: z.int(),
-  bytes: z.number(),
-  /** The longest that a process stood still. */
-  pauseMs: z.number(),
-  /** The DRVM's servers and files moved too. */
-  home: z.boolean(),
-  /** Names the tasks that could not leave. Their slice stays, less the part that went with the others. */
-  stayed: z.string().optional(),
-  part: z
-    .object({
-      guaranteed: z.custom<ResourceAmounts>(),
-      ceiling: z.custom<ResourceAmounts>(),
-      borrowedMiB: z.int().optional(),
-    })
-    .optional(),
-});
-export type SliceMove = z.infer<typeof SliceMove>;
 /** What a change needs to resume after a crash. */
 const ChangeDetails = z.object({
   /** Of the slice that stays, comes, or goes. */
@@ -55,15 +38,6 @@ const ChangeDetails = z.object({
   hadReplicas: z.int().optional(),
 });
 export type ChangeDetails = z.infer<typeof ChangeDetails>;
-
-export const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, home: false };
-
-export const addMoves = (a: SliceMove, b: SliceMove): SliceMove => ({
-  processes: a.processes + b.processes,
-  bytes: a.bytes + b.bytes,
-  pauseMs: Math.max(a.pauseMs, b.pauseMs),
-  home: a.home || b.home,
-});
 
 export type ChangeRecord = Omit<SliceChange, 'details'> & { details: ChangeDetails };
 const parsed = (row: SliceChange): ChangeRecord => ({ ...row, details: ChangeDetails.parse(row.details) });

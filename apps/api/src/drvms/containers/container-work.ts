@@ -26,6 +26,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import type { DrvmAccess, MoveOptions } from '../drain/drvm-access.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { type SpecifiedDrvm, specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
@@ -36,12 +37,7 @@ import { sendSpec } from '../state/send-spec.js';
 import { describeCopy } from '../state/stored-copy.js';
 import { recordSliceRemoval } from '../state/tombstones.js';
 
-export interface SliceChangeOptions extends NodeJobOptions {
-  /** Of the operation under way that the change belongs to. */
-  operationId: string;
-  /** Adds a line to that operation's log. */
-  log?: (text: string) => void;
-}
+export type SliceChangeOptions = MoveOptions;
 
 /** How often a container that is coming up is asked. */
 const STATUS_EVERY_MS = 200;
@@ -58,7 +54,7 @@ const STOP_GRACE_MS = 5_000;
  * here may be done twice with the effect of once.
  */
 @Injectable()
-export class ContainerWork {
+export class ContainerWork implements DrvmAccess {
   #calls = 0;
 
   constructor(

@@ -5,6 +5,9 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { cancellable, compensating, retry } from '../../operations/retry.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { isPresent } from '../../platform/resources/parking.js';
+import { Mover } from '../drain/mover.js';
+import { SliceEmptier } from '../drain/slice-emptier.js';
+import { NOTHING_MOVED, SliceMove } from '../drain/slice-move.js';
 import {
   isEvicted,
   type SliceTerms,
@@ -19,13 +22,10 @@ import {
   type ChangeDetails,
   type ChangeRecord,
   ChangeRecords,
-  NOTHING_MOVED,
   type SliceChangeKind,
-  SliceMove,
 } from './change-records.js';
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { ExtentHandover } from './extent-handover.js';
-import { Mover } from './mover.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { SliceDrain, successorIdOf } from './slice-drain.js';
 import {
@@ -118,11 +118,12 @@ export class SliceChanges {
     private readonly records: ChangeRecords,
     private readonly work: ContainerWork,
     mover: Mover,
+    emptier: SliceEmptier,
   ) {
     this.#handover = new ReplicaHandover(work);
     this.#extents = new ExtentHandover(work);
     this.#stopped = new StoppedContainers(work);
-    this.#drain = new SliceDrain(records, work, mover, this.#handover, this.#extents, this.#stopped);
+    this.#drain = new SliceDrain(records, work, mover, emptier, this.#handover, this.#extents, this.#stopped);
   }
 
   /**

@@ -1,24 +1,15 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, DrvsError, msg, type ProcessRow } from '@drvs/contracts';
-import { isEvicted } from '../state/container-spec.js';
-import {
-  addMoves,
-  type ChangeDetails,
-  type ChangeRecord,
-  type ChangeRecords,
-  NOTHING_MOVED,
-  type SliceMove,
-} from './change-records.js';
+import type { Slices } from '../drain/drvm-access.js';
+import { between, type Mover } from '../drain/mover.js';
+import { type Emptied, MAX_ROUNDS, ROUND_PAUSE_MS, type SliceEmptier } from '../drain/slice-emptier.js';
+import { addMoves, NOTHING_MOVED, type SliceMove } from '../drain/slice-move.js';
+import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
+import type { ChangeDetails, ChangeRecord, ChangeRecords } from './change-records.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
 import type { ExtentHandover } from './extent-handover.js';
-import { between, type Mover } from './mover.js';
-import { roomsOf, spreadProcesses } from './process-moves.js';
 import type { ReplicaHandover } from './replica-handover.js';
 import type { StoppedContainers } from './stopped-containers.js';
-
-/** Rounds in which the processes of a slice are moved away: those that were born meanwhile go in the next. */
-const DRAIN_ROUNDS = 20;
-const DRAIN_PAUSE_MS = 200;
 
 /** The one slice that takes everything, if there is one. */
 export const successorIdOf = ({ sourceId, sliceId, heirId }: ChangeDetails): string | undefined =>
@@ -30,6 +21,7 @@ export class SliceDrain {
     private readonly records: ChangeRecords,
     private readonly work: ContainerWork,
     private readonly mover: Mover,
+    private readonly emptier: SliceEmptier,
     private readonly handover: ReplicaHandover,
     private readonly extents: ExtentHandover,
     private readonly stopped: StoppedContainers,
@@ -43,10 +35,10 @@ export class SliceDrain {
         return;
       } catch (error) {
         const isInUse = ['StateConflict', 'OperationUnderWay'].includes(DrvsError.from(error).code);
-        if (!isInUse || round >= DRAIN_ROUNDS) throw error;
+        if (!isInUse || round >= MAX_ROUNDS) throw error;
         await this.records.setLeaving(sliceId, false);
         await this.#close(record, sliceId, options);
-        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
+        await delay(ROUND_PAUSE_MS, undefined, { signal: options.signal });
         await this.empty(record, sliceId, options);
         await this.records.setLeaving(sliceId, true);
       }
@@ -57,45 +49,43 @@ export class SliceDrain {
     const { drvmId } = record;
     if (record.stage === 'taken') await this.records.note(record, 'draining');
     await this.setRetiring(record, sliceId, true, options);
-    for (let round = 1; ; round++) {
-      const drvm = await this.work.drvm(drvmId);
-      const source = drvm.slices.find(({ id }) => id === sliceId);
-      if (!source || isEvicted(drvm, source)) return;
-      const processes = await this.work.processes(drvmId, options);
-      const leaving = processes.filter(({ node }) => node === source.node.name);
-      if (leaving.length === 0) break;
-      requireNonePinned(leaving);
-      if (round > DRAIN_ROUNDS) {
-        throw new DrvsError(
-          'MigrationFailed',
-          msg`${leaving.length} processes remain on ${source.node.name} after ${DRAIN_ROUNDS} rounds of migration`,
-          { hint: 'A process there keeps starting new ones; stop it, then try again.' },
-        );
-      }
-      if (round > 1) await this.#close(record, sliceId, options);
-      const heirId = successorIdOf(record.details);
-      const targets = drvm.slices.filter(
-        ({ id, leaving: goes, certificate }) =>
-          id !== sliceId && !goes && certificate !== null && (heirId === undefined || id === heirId),
-      );
-      const suited = await this.work.suitedTo(drvm, source.nodeId, targets);
-      const place = (rows: ProcessRow[]): Map<number, string> =>
-        spreadProcesses(
-          rows.filter(({ node, state }) => node === source.node.name && state !== 'starting'),
-          // Without a suited target, the refusal of another says why.
-          roomsOf(drvm, suited.length > 0 ? suited : targets, rows),
-        );
-      const own = { ...options, key: `${options.key}.${round}` };
-      const { moved, stuck } = await this.mover.moveAll(drvmId, place, own);
-      requireNonePinned(stuck);
-      if (stuck[0]) throw stuck[0].error;
-      await this.#noteMoved(record, moved);
-      if (leaving.some(({ state }) => state === 'starting'))
-        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
-    }
+    const source = await this.#unlessEvicted(drvmId, sliceId);
+    if (!source) return;
+    const { stayed } = await this.emptier.empty(
+      {
+        drvmId,
+        nodeId: source.nodeId,
+        node: source.node.name,
+        forcedTo: (drvm) => this.#targets(drvm, source, successorIdOf(record.details)),
+        beforeRound: async (left, round) => {
+          const pinned = left.find((row) => row.pinned !== undefined);
+          if (pinned) throw cannotLeave(pinned, pinned.pinned!);
+          if (round > 1) await this.#close(record, sliceId, options);
+        },
+        afterRound: (moved) => this.#noteMoved(record, moved),
+      },
+      options,
+    );
+    if (stayed.length > 0) throw notEmpty(stayed);
+    if (!(await this.#unlessEvicted(drvmId, sliceId))) return;
     await this.#movePrimary(record, sliceId, options);
     await this.handover.requireReplaced(drvmId, record.details.hadReplicas ?? 0, options);
     await this.vacate(record, sliceId, options);
+  }
+
+  async #unlessEvicted(drvmId: string, sliceId: string): Promise<Slices[number] | undefined> {
+    const drvm = await this.work.drvm(drvmId);
+    return drvm.slices.find((slice) => slice.id === sliceId && !isEvicted(drvm, slice));
+  }
+
+  async #targets(drvm: SpecifiedDrvm, source: Slices[number], heirId: string | undefined): Promise<Slices> {
+    const targets = drvm.slices.filter(
+      ({ id, leaving, certificate }) =>
+        id !== source.id && !leaving && certificate !== null && (heirId === undefined || id === heirId),
+    );
+    const suited = await this.work.suitedTo(drvm, source.nodeId, targets);
+    // Without a suited target, the refusal of another says why.
+    return suited.length > 0 ? suited : targets;
   }
 
   /** Unless its node is cordoned, new programs would keep choosing the slice that has just been emptied. */
@@ -159,7 +149,7 @@ export class SliceDrain {
   /** What a move has taken to the new slice already goes back to the old one. */
   async bringBack(record: ChangeRecord, options: SliceChangeOptions): Promise<void> {
     const { sliceId, sourceId } = record.details;
-    for (let round = 0; round < DRAIN_ROUNDS; round++) {
+    for (let round = 0; round < MAX_ROUNDS; round++) {
       // The files may have moved although the response was lost.
       await this.work.primaryStatus(record.drvmId, options);
       const drvm = await this.work.drvm(record.drvmId);
@@ -174,7 +164,7 @@ export class SliceDrain {
       const processes = await this.work.processes(record.drvmId, options);
       // One that was sent on its way before the change was ended arrives, or stays: only then is it known where it is.
       if (processes.some(({ state }) => state === 'migrating')) {
-        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
+        await delay(ROUND_PAUSE_MS, undefined, { signal: options.signal });
         continue;
       }
       if (!processes.some(({ node }) => node === from)) return;
@@ -187,14 +177,17 @@ export class SliceDrain {
   }
 }
 
-function requireNonePinned(processes: readonly ProcessRow[]): void {
-  const first = processes.find(({ pinned }) => pinned !== undefined);
-  if (!first) return;
-  throw new DrvsError(
+const cannotLeave = ({ pid, node }: ProcessRow, reason: string): DrvsError =>
+  new DrvsError('MigrationFailed', msg`process ${pid} cannot leave ${node}: ${reason}`, {
+    hint: 'Remove the cause, or try again later. A task can also be stopped with `drvs kill`.',
+  });
+
+function notEmpty(stayed: Emptied['stayed']): DrvsError {
+  const first = stayed.find(({ error }) => !error) ?? stayed[0]!;
+  if (first.reason !== undefined) return first.error ?? cannotLeave(first, first.reason);
+  return new DrvsError(
     'MigrationFailed',
-    msg`process ${first.pid} cannot leave ${first.node}: ${first.pinned}`,
-    {
-      hint: 'Remove the cause, or try again later. A task can also be stopped with `drvs kill`.',
-    },
+    msg`${stayed.length} processes remain on ${first.node} after ${MAX_ROUNDS} rounds of migration`,
+    { hint: 'A process there keeps starting new ones; stop it, then try again.' },
   );
 }

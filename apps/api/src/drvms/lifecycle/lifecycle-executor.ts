@@ -14,8 +14,8 @@ import { transferTimeMs } from '../../operations/transfer-time.js';
 import { Database } from '../../platform/database/database.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { ContainerWork } from '../containers/container-work.js';
-import { type Move, Mover } from '../containers/mover.js';
 import { SliceChanges } from '../containers/slice-changes.js';
+import { type Move, Mover } from '../drain/mover.js';
 import { readGuestStopMs } from '../state/vm-spec.js';
 import { bootOffGuests } from './guest-start.js';
 import {

@@ -5,7 +5,7 @@ import {
   type ProcessRow,
 } from '@drvs/contracts';
 import { DEFAULT_POLICY, migrationCost, modelFor } from '@drvs/policy';
-import { moveGroupsOf } from '../containers/move-groups.js';
+import { moveGroupsOf } from '../drain/move-groups.js';
 
 const MIB = 1 << 20;
 /** From this part of its CPU on, a node has little left for what comes. */

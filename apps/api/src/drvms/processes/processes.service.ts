@@ -22,7 +22,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
-import { moveGroupsOf } from '../containers/move-groups.js';
+import { moveGroupsOf } from '../drain/move-groups.js';
 import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';

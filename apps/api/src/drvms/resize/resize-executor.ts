@@ -10,9 +10,9 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
-import { QueueLeases } from '../containers/queue-leases.js';
 import { SliceChanges } from '../containers/slice-changes.js';
 import { takeIndex, writeTerms } from '../containers/slice-terms.js';
+import { QueueLeases } from '../drain/queue-leases.js';
 import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { GROW_TIMEOUT_MS, growGuestDisks, growGuests } from './guest-resize.js';

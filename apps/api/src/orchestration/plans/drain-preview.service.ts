@@ -8,6 +8,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
@@ -17,7 +18,6 @@ import { LiveStates } from './live-state.service.js';
 import type { ParkingStep } from './parking-steps.js';
 import { policyOf } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
-import { QueueDrain } from './queue-drain.js';
 
 const CHECKS_AT_ONCE = 8;
 /** Above the primary's own limit for its checks. */
@@ -31,7 +31,7 @@ export class DrainPreviewService {
     private readonly states: LiveStates,
     private readonly settings: PlannerSettings,
     private readonly agents: AgentsService,
-    private readonly queue: QueueDrain,
+    private readonly emptier: SliceEmptier,
   ) {}
 
   async preview(
@@ -76,7 +76,7 @@ export class DrainPreviewService {
   async #queuePlan(step: ParkingStep): Promise<JobDrainPlan | null> {
     try {
       const limits = { withinMs: CHECK_TIMEOUT_MS, signal: new AbortController().signal };
-      return await this.queue.plan(step, step.parking === 'save', limits);
+      return await this.emptier.plan({ ...step, saves: step.parking === 'save' }, limits);
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
       return null;

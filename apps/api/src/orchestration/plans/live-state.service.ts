@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
 import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
-import { moveGroupsOf } from '../../drvms/containers/move-groups.js';
+import { moveGroupsOf } from '../../drvms/drain/move-groups.js';
 import { learnedPauseCosts } from '../../drvms/state/pause-costs.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';

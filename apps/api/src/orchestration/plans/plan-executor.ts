@@ -3,7 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
-import { Mover } from '../../drvms/containers/mover.js';
+import { Mover } from '../../drvms/drain/mover.js';
 import type { Prisma } from '../../gen/client.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';

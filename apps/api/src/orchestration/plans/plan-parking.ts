@@ -6,6 +6,7 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { SliceChanges } from '../../drvms/containers/slice-changes.js';
+import { SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import { DrvmCommandsService } from '../../drvms/lifecycle/drvm-commands.service.js';
 import { findSpecifiedDrvm, specifiedDrvm, termsOf } from '../../drvms/state/container-spec.js';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -17,8 +18,7 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import type { ParkingStep } from './parking-steps.js';
 import { whenFree } from './plan-slices.js';
-import { QueueDrain } from './queue-drain.js';
-import { TaskMoves } from './task-moves.js';
+import { nameTasks, TaskMoves } from './task-moves.js';
 
 const MAINTENANCE = systemActor('maintenance');
 
@@ -37,7 +37,7 @@ export class PlanParking {
     private readonly database: Database,
     private readonly changes: SliceChanges,
     private readonly tasks: TaskMoves,
-    private readonly queue: QueueDrain,
+    private readonly emptier: SliceEmptier,
     private readonly commands: DrvmCommandsService,
     private readonly operations: OperationsService,
   ) {}
@@ -72,9 +72,16 @@ export class PlanParking {
     const { drvmId, nodeId } = step;
     // A primary cannot move during a save, which may be long.
     await this.tasks.movePrimaryOff(drvmId, nodeId, options);
-    const emptied = await this.queue.empty(step, step.parking === 'save', cancellable(options));
-    if (emptied.stayed === undefined) await this.changes.remove({ drvmId, nodeId, parks: true }, options);
-    return { ...emptied };
+    const slice = { ...step, saves: step.parking === 'save' };
+    const { moved, savedJobs, stayed } = await this.emptier.empty(slice, cancellable(options));
+    const done = { movedTasks: moved.processes, savedJobs };
+    if (stayed.length > 0)
+      return {
+        ...done,
+        stayed: nameTasks(stayed, ({ reason }) => reason ?? 'no other slice has room for it'),
+      };
+    await this.changes.remove({ drvmId, nodeId, parks: true }, options);
+    return done;
   }
 
   async #parkStopped(

@@ -8,12 +8,12 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { addMoves, type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/containers/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
-import { between, Mover } from '../../drvms/containers/mover.js';
-import { QueueLeases } from '../../drvms/containers/queue-leases.js';
 import { SliceChanges } from '../../drvms/containers/slice-changes.js';
 import { addSizes, type SliceSize, sizeFrom } from '../../drvms/containers/slice-terms.js';
+import { between, Mover } from '../../drvms/drain/mover.js';
+import { QueueLeases } from '../../drvms/drain/queue-leases.js';
+import { addMoves, type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/drain/slice-move.js';
 import { guaranteedOf, heldOf, termsOf } from '../../drvms/state/container-spec.js';
 import { Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
@@ -253,7 +253,7 @@ export class PlanSlices {
 
   /** The source keeps what it has, so the target has no right to it. */
   async #shrinkBack(
-    { drvmId, toId }: SliceMove,
+    { drvmId, fromId, toId }: SliceMove,
     position: number,
     aims: Aims,
     part: SliceSize,
@@ -261,7 +261,8 @@ export class PlanSlices {
   ): Promise<void> {
     const { operationId } = options;
     await whenFree(options, async (own) => {
-      if (aims.target === null) await this.changes.remove({ drvmId, nodeId: toId }, own);
+      if (aims.target === null)
+        await this.changes.remove({ drvmId, nodeId: toId, successorNodeId: fromId }, own);
       else await this.changes.resize({ drvmId, nodeId: toId, ...addSizes(aims.target, part, -1) }, own);
     });
     const output = Prisma.DbNull;

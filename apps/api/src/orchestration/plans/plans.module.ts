@@ -18,7 +18,6 @@ import { PlannerSettingsController } from './planner-settings.controller.js';
 import { PlannerSettings } from './planner-settings.service.js';
 import { PlansController } from './plans.controller.js';
 import { PlansService } from './plans.service.js';
-import { QueueDrain } from './queue-drain.js';
 import { TaskMoves } from './task-moves.js';
 import { UnparkLoop } from './unpark-loop.js';
 import { WhatIfController } from './what-if.controller.js';
@@ -44,7 +43,6 @@ import { WhatIfService } from './what-if.service.js';
     PlanExecutor,
     PlanParking,
     PlanSlices,
-    QueueDrain,
     TaskMoves,
     UnparkLoop,
     WhatIfService,

@@ -11,13 +11,12 @@ import {
 } from '@drvs/contracts';
 import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
-import { requireNothingUnderWay, type SliceMove } from '../../drvms/containers/change-records.js';
+import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
-import { between, Mover } from '../../drvms/containers/mover.js';
-import { roomsOf, spreadProcesses } from '../../drvms/containers/process-moves.js';
 import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/containers/slice-terms.js';
-import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
-import { isHeard } from '../../drvms/state/pool-failover.js';
+import { between, Mover } from '../../drvms/drain/mover.js';
+import { openSlices, SliceEmptier } from '../../drvms/drain/slice-emptier.js';
+import type { SliceMove } from '../../drvms/drain/slice-move.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Database } from '../../platform/database/database.js';
 import { eachClass } from '../../platform/resources/amounts.js';
@@ -33,6 +32,7 @@ export class TaskMoves {
     private readonly database: Database,
     private readonly work: ContainerWork,
     private readonly mover: Mover,
+    private readonly emptier: SliceEmptier,
   ) {}
 
   /** @returns in `stayed`, the tasks that could not leave and why */
@@ -72,9 +72,13 @@ export class TaskMoves {
     if (part === null || smallestMiB < overheadMiB) {
       const others = openSlices(drvm).filter(({ nodeId }) => nodeId !== step.toId && nodeId !== step.fromId);
       const suited = await this.work.suitedTo(drvm, step.toId, others);
-      const place = (all: ProcessRow[]) =>
-        spreadProcesses(all.filter(hasArrived), roomsOf(drvm, suited, all));
-      await this.mover.moveAll(drvm.id, place, options);
+      const arrivals = {
+        drvmId: drvm.id,
+        nodeId: step.toId,
+        node: step.to,
+        pids: arrived.map(({ pid }) => pid),
+      };
+      if (suited.length > 0) await this.emptier.empty({ ...arrivals, forcedTo: async () => suited }, options);
       return null;
     }
     const guaranteed = { ...part, memoryMiB };
@@ -95,12 +99,6 @@ export class TaskMoves {
     if (target) await this.work.movePrimary(drvm, target.index, `${options.key}.primary`, options);
   }
 }
-
-export const openSlices = ({ slices }: SpecifiedDrvm): SpecifiedDrvm['slices'] =>
-  slices.filter(
-    (slice) =>
-      !slice.leaving && slice.certificate !== null && slice.node.wantedState === 'active' && isHeard(slice),
-  );
 
 export function nameTasks<Row extends Pick<ProcessRow, 'pid' | 'command'>>(
   rows: readonly Row[],

@@ -1,7 +1,7 @@
 /** `job.planDrain`: asks the nodes what keeps tasks from moving or being saved, and gives the planner its input. */
 import { type JobDrainPlan, type Localizable, localize, taskAddress } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { planEmptying, type TaskGroup } from '@drvs/policy';
+import { planEmptying, planForcedEmptying, type TaskGroup } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Params } from '../../driver/methods.js';
 import { callPeer, type Result } from '../migration/peer-methods.js';
@@ -31,6 +31,7 @@ export async function planDrain(deps: DrainDeps, params: Params<'job.planDrain'>
   if (table.alive().some(({ record }) => record.reservation?.scratchMiB)) await jobs.scratch.refresh();
   for (;;) {
     const plan = planWith(deps, params, checks);
+    if (params.isForced) return plan;
     const touched = [
       ...[...plan.moves, ...plan.waits].map(({ pid }) => pid),
       ...plan.saves.flatMap(({ pids }) => pids),
@@ -53,7 +54,7 @@ export async function planDrain(deps: DrainDeps, params: Params<'job.planDrain'>
 
 function planWith(
   deps: DrainDeps,
-  { node, saves, targets }: Params<'job.planDrain'>,
+  { node, saves, targets, isForced }: Params<'job.planDrain'>,
   checks: Checks,
 ): JobDrainPlan {
   const { jobs, scheduling } = deps;
@@ -78,7 +79,12 @@ function planWith(
       parts,
       bytes: allTasksOf(deps, jobs.table.find(id)!).reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
     }));
-  const plan = planEmptying({ groups, rooms, savable });
+  const plan = isForced
+    ? planForcedEmptying(
+        { groups, rooms },
+        targets?.find((name) => !rooms.some((room) => room.node === name)),
+      )
+    : planEmptying({ groups, rooms, savable });
   const noRoom =
     targets?.length === 0 ? 'no other node has a compatible CPU' : 'no other slice has room for it';
   const reasonOf = ({ obstacle, job = 0 }: TaskGroup): string =>

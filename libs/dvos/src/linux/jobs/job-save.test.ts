@@ -500,6 +500,7 @@ test('a drain plan moves a job with its container if there is room, and else sav
   close([]);
   await reaches('RUNNING', await submit());
   expect(await plan({ saves: false })).toMatchObject({ ...none, waits: [{ pid: 1 }, { pid: 3 }] });
+  expect(await plan({ saves: false, targets: ['n3'], isForced: true })).toEqual({ ...none, moves });
   connectedPids = [2, 4];
   expect((await plan()).waits[0].reason).toContain('a TCP connection to task 4, outside the job');
   holdsLocks = true;

@@ -3,7 +3,7 @@ import { capabilitiesOf, type QueueLease } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { primarySliceOf } from '../state/primary-slice.js';
-import { ContainerWork } from './container-work.js';
+import { DrvmAccess } from './drvm-access.js';
 
 /** A lease expires, so that a failure of the API cannot keep jobs waiting. */
 const LEASE_MS = 20_000;
@@ -14,7 +14,7 @@ const CALL = { timeoutMs: 3_000 };
 @Injectable()
 export class QueueLeases {
   constructor(
-    private readonly work: ContainerWork,
+    private readonly work: DrvmAccess,
     private readonly links: AgentLinks,
   ) {}
 

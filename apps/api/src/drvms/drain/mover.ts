@@ -14,9 +14,9 @@ import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.j
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';
-import { addMoves, NOTHING_MOVED, type SliceMove } from './change-records.js';
-import type { ContainerWork, SliceChangeOptions } from './container-work.js';
+import type { DrvmAccess, MoveOptions } from './drvm-access.js';
 import { moveGroupsOf } from './move-groups.js';
+import { addMoves, NOTHING_MOVED, type SliceMove } from './slice-move.js';
 
 /** Per batch. The primary shares its own turns between all batches and people. */
 const MIGRATIONS_AT_ONCE = 4;
@@ -47,13 +47,13 @@ export type StuckProcess = ProcessRow & { error: DrvsError };
  */
 export class Mover {
   constructor(
-    private readonly work: Pick<ContainerWork, 'drvm' | 'processes'>,
+    private readonly work: Pick<DrvmAccess, 'drvm' | 'processes'>,
     private readonly transport: Pick<AgentLinks, 'callContainer'>,
     private readonly clock: Clock = MONOTONIC_CLOCK,
   ) {}
 
   /** A move that a person requested. Its key is the operation's id, so a resumed operation joins its own migration. */
-  async move(drvmId: string, move: Move, options: SliceChangeOptions): Promise<MigrationResult> {
+  async move(drvmId: string, move: Move, options: MoveOptions): Promise<MigrationResult> {
     const own = { ...options, key: move.requestKey ?? options.operationId };
     const outcome = await this.#migrate(await this.work.drvm(drvmId), move, own).catch((thrown: unknown) => {
       const error = refusalOf(thrown, options);
@@ -66,11 +66,7 @@ export class Mover {
   }
 
   /** A move that was planned earlier. It is skipped if the process has ended or left its node since. */
-  async moveIfNeeded(
-    drvmId: string,
-    move: Move & { from: string },
-    options: SliceChangeOptions,
-  ): Promise<Outcome> {
+  async moveIfNeeded(drvmId: string, move: Move & { from: string }, options: MoveOptions): Promise<Outcome> {
     try {
       return await this.#migrate(await this.work.drvm(drvmId), move, options, { checkFirst: true });
     } catch (thrown) {
@@ -89,7 +85,7 @@ export class Mover {
   async moveAll(
     drvmId: string,
     place: (processes: ProcessRow[]) => ReadonlyMap<number, string>,
-    options: SliceChangeOptions,
+    options: MoveOptions,
   ): Promise<{ moved: SliceMove; stuck: StuckProcess[] }> {
     let moved = NOTHING_MOVED;
     const errors = new Map<number, DrvsError>();
@@ -136,7 +132,7 @@ export class Mover {
   #migrate(
     drvm: SpecifiedDrvm,
     move: Move,
-    options: SliceChangeOptions,
+    options: MoveOptions,
     { checkFirst = false } = {},
   ): Promise<Outcome> {
     let waitingFor: ErrorCode | undefined;
@@ -168,7 +164,7 @@ export class Mover {
   async #request(
     drvm: SpecifiedDrvm,
     { pid, to, mode }: Move,
-    options: SliceChangeOptions,
+    options: MoveOptions,
   ): Promise<MigrationResult> {
     const { nodeId, node } = primarySliceOf(drvm);
     const primary = { id: nodeId, name: node.name };
@@ -194,14 +190,14 @@ export class Mover {
     }
   }
 
-  #responds(drvmId: string, options: SliceChangeOptions): Promise<boolean> {
+  #responds(drvmId: string, options: MoveOptions): Promise<boolean> {
     return this.work.processes(drvmId, { ...options, withinMs: OVERTIME_CHECK_MS }).then(
       () => true,
       () => false,
     );
   }
 
-  async #find(drvmId: string, { pid }: Move, options: SliceChangeOptions): Promise<ProcessRow | undefined> {
+  async #find(drvmId: string, { pid }: Move, options: MoveOptions): Promise<ProcessRow | undefined> {
     return (await this.work.processes(drvmId, options)).find((row) => row.pid === pid);
   }
 }
@@ -223,7 +219,7 @@ function reasonToSkip({ pid, from, to }: Move, row: ProcessRow | undefined): str
 }
 
 /** @throws a cancellation or a transient error, after which the migration's outcome is unknown */
-function refusalOf(thrown: unknown, { signal }: SliceChangeOptions): DrvsError {
+function refusalOf(thrown: unknown, { signal }: MoveOptions): DrvsError {
   signal.throwIfAborted();
   const error = DrvsError.from(thrown);
   if (TRANSIENT_ERRORS.has(error.code)) throw error;

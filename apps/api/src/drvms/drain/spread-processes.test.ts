@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { spreadProcesses } from './process-moves.js';
+import { spreadProcesses } from './spread-processes.js';
 
 const room = (node: string, freeBytes: number, cpuMilli = 1000, processes = 0) => ({
   node,

@@ -285,7 +285,7 @@ it('no other file of the API requests a migration', () => {
   const callers = globSync('**/*.ts', { cwd, exclude: ['gen/**', '**/*.test.ts'] }).filter((path) =>
     request.test(readFileSync(join(cwd, path), 'utf8')),
   );
-  expect(callers).toEqual(['drvms/containers/mover.ts']);
+  expect(callers).toEqual(['drvms/drain/mover.ts']);
 });
 
 describe('a batch with a job and its container', () => {

@@ -1,0 +1,242 @@
+/**
+ * The loop that empties a slice into the other slices of its DRVM. Each round lists what is left, gets a plan for it, and
+ * carries that out:
+ *
+ *     list the tasks ─▶ plan ─▶ lease the room ─▶ save jobs ─▶ move tasks ─▶ list again
+ *
+ * In a `linux` DRVM, the job queue makes the plan. The other kinds have no queue, and use `spreadProcesses`.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { capabilitiesOf, DrvsError, type JobDrainPlan, type ProcessRow } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
+import { isHeard } from '../state/pool-failover.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import { DrvmAccess, type MoveOptions, type Slices } from './drvm-access.js';
+import { Mover } from './mover.js';
+import { QueueLeases } from './queue-leases.js';
+import { addMoves, NOTHING_MOVED, type SliceMove } from './slice-move.js';
+import { roomsOf, spreadProcesses } from './spread-processes.js';
+
+/** A plan is outdated when a task starts or grows before it is carried out. */
+export const MAX_ROUNDS = 20;
+/** After a round in which the remaining tasks were only starting or ending. */
+export const ROUND_PAUSE_MS = 200;
+/** Consecutive rounds in which tasks were refused and none left. */
+const MAX_BLOCKED_ROUNDS = 3;
+const BLOCKED_PAUSE_MS = 1_000;
+
+export interface Emptying {
+  drvmId: string;
+  nodeId: string;
+  node: string;
+  /** The queue may save jobs to the pool. It saves none while any task has to stay. */
+  saves?: boolean;
+  /**
+   * Returns the targets of a slice that leaves in any case. Tasks are then moved even if that overcommits CPUs, and the first
+   * failed move ends the loop. Without it, tasks only go to free room in the slices that are in service.
+   */
+  forcedTo?(drvm: SpecifiedDrvm): Promise<Slices>;
+  /** The tasks to move; by default all. */
+  pids?: readonly number[];
+  beforeRound?(left: readonly ProcessRow[], round: number): Promise<void>;
+  afterRound?(moved: SliceMove): Promise<void>;
+}
+
+/** Why a task did not leave. */
+interface Refusal {
+  reason: string;
+  /** Set if its move has failed, unless it is pinned. */
+  error?: DrvsError;
+}
+
+export interface Emptied {
+  moved: SliceMove;
+  savedJobs: number[];
+  /** The tasks that were refused. If none was, it has those that were left after the last round. */
+  stayed: (ProcessRow & Partial<Refusal>)[];
+}
+
+interface Round {
+  moved: SliceMove;
+  savedJobs: number[];
+  /** By pid. */
+  refusals: [number, Refusal][];
+  hasFailedMove?: boolean;
+}
+
+export const openSlices = ({ slices }: SpecifiedDrvm): Slices =>
+  slices.filter(
+    (slice) =>
+      !slice.leaving && slice.certificate !== null && slice.node.wantedState === 'active' && isHeard(slice),
+  );
+
+@Injectable()
+export class SliceEmptier {
+  constructor(
+    private readonly access: DrvmAccess,
+    private readonly mover: Mover,
+    private readonly leases: QueueLeases,
+  ) {}
+
+  /** Without `forcedTo`, it does nothing unless the DRVM has a running queue. */
+  async empty(slice: Emptying, options: MoveOptions): Promise<Emptied> {
+    const { drvmId, nodeId, node, pids, forcedTo } = slice;
+    const result: Emptied = { moved: NOTHING_MOVED, savedJobs: [], stayed: [] };
+    const refusals = new Map<number, Refusal>();
+    const stay = (left: ProcessRow[]): Emptied => {
+      const refused = left.flatMap((row) =>
+        refusals.has(row.pid) ? { ...row, ...refusals.get(row.pid) } : [],
+      );
+      return { ...result, stayed: refused.length > 0 ? refused : left };
+    };
+    for (let round = 1, blocked = 0, pauseMs = 0; ; round++) {
+      const drvm = await this.access.drvm(drvmId);
+      const source = drvm.slices.find((each) => each.nodeId === nodeId);
+      const hasQueue = capabilitiesOf(drvm.dvos).slurmJobs && drvm.wantedState === 'running';
+      if (!source || isEvicted(drvm, source) || !(forcedTo || hasQueue)) return result;
+      const rows = await this.access.processes(drvmId, options);
+      const left = rows.filter((row) => row.node === node && (pids?.includes(row.pid) ?? true));
+      if (left.length === 0) return result;
+      if (round > MAX_ROUNDS || blocked === MAX_BLOCKED_ROUNDS) return stay(left);
+      await slice.beforeRound?.(left, round);
+      if (pauseMs > 0) await delay(pauseMs, undefined, { signal: options.signal });
+
+      const done = await this.#round(slice, drvm, { ...options, key: `${options.key}.${round}` });
+      result.moved = addMoves(result.moved, done.moved);
+      result.savedJobs.push(...done.savedJobs);
+      for (const [pid, refusal] of done.refusals) refusals.set(pid, refusal);
+      await slice.afterRound?.(done.moved);
+      if (forcedTo && done.hasFailedMove) return stay(left);
+      const isIdle = done.moved.processes + done.savedJobs.length === 0;
+      blocked = isIdle && done.refusals.length > 0 ? blocked + 1 : 0;
+      pauseMs = blocked > 0 ? BLOCKED_PAUSE_MS : isIdle ? ROUND_PAUSE_MS : 0;
+    }
+  }
+
+  /** Asks the DRVM's queue how it would empty the slice into the free room of the slices in service. This changes nothing. */
+  async plan(
+    { drvmId, nodeId, node, saves = false }: Emptying,
+    options: Pick<MoveOptions, 'signal' | 'withinMs'>,
+  ): Promise<JobDrainPlan> {
+    const drvm = await this.access.drvm(drvmId);
+    const others = openSlices(drvm).filter((slice) => slice.nodeId !== nodeId);
+    const targets = namesOf(await this.access.suitedTo(drvm, nodeId, others));
+    const params = { node, saves, targets };
+    return this.access.call(primarySliceOf(drvm).nodeId, drvmId, 'job.planDrain', params, options);
+  }
+
+  async #round(slice: Emptying, drvm: SpecifiedDrvm, options: MoveOptions): Promise<Round> {
+    const targets = await slice.forcedTo?.(drvm);
+    if (targets === undefined) {
+      const plan = await this.plan(slice, options);
+      if (plan.waits.length === 0 || plan.saves.length === 0) return this.#follow(slice, plan, options);
+      const withoutSaves = await this.plan({ ...slice, saves: false }, options);
+      return this.#follow(slice, { ...withoutSaves, waits: plan.waits }, options);
+    }
+    if (!capabilitiesOf(drvm.dvos).slurmJobs) {
+      const spread = (leaving: ProcessRow[], all: ProcessRow[]): Map<number, string> =>
+        spreadProcesses(leaving, roomsOf(drvm, targets, all));
+      return this.#move(slice, spread, options);
+    }
+    // With a single target there is nothing to choose.
+    if (targets.length === 1)
+      return this.#move(
+        slice,
+        (leaving) => new Map(leaving.map(({ pid }) => [pid, targets[0]!.node.name])),
+        options,
+      );
+    const params = { node: slice.node, saves: false, targets: namesOf(targets), isForced: true };
+    const plan = await this.access.call(
+      primarySliceOf(drvm).nodeId,
+      drvm.id,
+      'job.planDrain',
+      params,
+      options,
+    );
+    return this.#follow(slice, plan, options);
+  }
+
+  /** Carries out the queue's plan, under a lease that keeps waiting jobs out of the room. */
+  #follow(slice: Emptying, plan: JobDrainPlan, options: MoveOptions): Promise<Round> {
+    const { drvmId, node, pids } = slice;
+    const moves = plan.moves.filter(({ pid }) => pids?.includes(pid) ?? true);
+    const arrivals = [...Map.groupBy(moves, ({ to }) => to)].map(([to, same]) => ({
+      from: node,
+      to,
+      pids: same.map(({ pid }) => pid),
+    }));
+    const place = (leaving: ProcessRow[]): Map<number, string> => {
+      const here = new Set(leaving.map(({ pid }) => pid));
+      return new Map(moves.filter(({ pid }) => here.has(pid)).map(({ pid, to }) => [pid, to]));
+    };
+    const refusals: Round['refusals'] = plan.waits.map(({ pid, reason }) => [pid, { reason }]);
+    const savedJobs: number[] = [];
+    return this.leases.during(drvmId, { key: options.key, closed: [node], arrivals }, async () => {
+      for (const save of plan.saves) {
+        const reason = await this.#save(slice, save, options);
+        if (reason !== undefined) {
+          for (const pid of save.pids) refusals.push([pid, { reason }]);
+          // The moves may need its room.
+          return { moved: NOTHING_MOVED, savedJobs, refusals };
+        }
+        savedJobs.push(save.job);
+      }
+      const done = await this.#move(slice, place, options);
+      return { ...done, savedJobs, refusals: [...refusals, ...done.refusals] };
+    });
+  }
+
+  /** @param place returns the target node of each leaving task, by pid */
+  async #move(
+    { drvmId, node, pids }: Emptying,
+    place: (leaving: ProcessRow[], all: ProcessRow[]) => Map<number, string>,
+    options: MoveOptions,
+  ): Promise<Round> {
+    const isLeaving = (row: ProcessRow): boolean =>
+      row.node === node && row.state !== 'starting' && (pids?.includes(row.pid) ?? true);
+    const { moved, stuck } = await this.mover.moveAll(
+      drvmId,
+      (all) => place(all.filter(isLeaving), all),
+      options,
+    );
+    return {
+      moved,
+      savedJobs: [],
+      hasFailedMove: stuck.length > 0,
+      refusals: stuck.map(({ pid, pinned, error }) => [
+        pid,
+        pinned ? { reason: pinned } : { reason: error.message, error },
+      ]),
+    };
+  }
+
+  /** @returns why the job was not saved and runs on */
+  async #save(
+    { drvmId, node }: Emptying,
+    { job, user }: JobDrainPlan['saves'][number],
+    options: MoveOptions,
+  ): Promise<string | undefined> {
+    options.log?.(`saving job ${job} of ${user}`);
+    const { nodeId } = primarySliceOf(await this.access.drvm(drvmId));
+    try {
+      await this.access.call(
+        nodeId,
+        drvmId,
+        'job.save',
+        { job, reason: `the maintenance of ${node}` },
+        options,
+      );
+      return undefined;
+    } catch (error) {
+      options.signal.throwIfAborted();
+      const { code, message } = DrvsError.from(error);
+      if (TRANSIENT_ERRORS.has(code)) throw error;
+      options.log?.(message);
+      return message;
+    }
+  }
+}
+
+const namesOf = (slices: Slices): string[] => slices.map(({ node }) => node.name);
