@@ -69,6 +69,8 @@ const FULL_QUEUE = {
     saved.node = '';
     return { bytes: MIB };
   },
+  'job.previewRequeue': ({ node }) =>
+    tasks.flatMap((each) => (each.job && each.node === node ? each.pid : [])),
   'job.requeueOn'({ node }) {
     const ended = tasks.filter((each) => each.job && each.node === node);
     tasks = tasks.filter((each) => !ended.includes(each));
