@@ -16,6 +16,7 @@ export { expectedWaits } from './jobs/expected-waits.js';
 export { type QueueState, type RunningJob, shareOf, type WaitingJob } from './jobs/job-state.js';
 export { type JobPart, type NodeAmounts, occupy, type PlaceRequest, placeJob } from './jobs/place-job.js';
 export { type Schedule, scheduleJobs } from './jobs/schedule-jobs.js';
+export type { DrainMeasures } from './parking/park.js';
 export type { CandidateScores, CandidateSet } from './placement/candidate-search.js';
 export { listCandidates, MAX_CANDIDATES } from './placement/candidates.js';
 export {
@@ -69,6 +70,7 @@ export type {
   DrvmRecord,
   NodePowerState,
   NodeRecord,
+  Parking,
   PowerModel,
   ProcessRecord,
   SliceRecord,

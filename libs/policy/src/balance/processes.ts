@@ -106,6 +106,7 @@ function isCool({ ledger, input }: Balancing, slice: number): boolean {
   const at = slice * CLASS_COUNT + CPU;
   return (
     ledger.isOpen[node] === 1 &&
+    ledger.snapshot.slices[slice].parking === undefined &&
     ledger.sliceLoad[at] < input.policy.hotUtilisation * ledger.sliceHeld[at] &&
     ledger.utilisationOf(node) < input.policy.hotUtilisation
   );

@@ -83,7 +83,7 @@ function targetFor(
   const memoryMiB = Math.ceil(imageBytes / MIB);
   const drvm = ledger.sliceDrvm[source];
   const others = ledger.slicesOn
-    .flatMap((slices, node) => (ledger.isOpen[node] === 1 ? slices : []))
+    .flatMap((slices, node) => (ledger.isOpen[node] === 1 && !ledger.meetsParked(source, node) ? slices : []))
     .filter((slice) => ledger.sliceDrvm[slice] === drvm && slice !== source);
   if (others.length === 0) {
     rejections.add(what, 'no-other-slice');

@@ -1,5 +1,7 @@
+import { canWait, type DrainMeasures, isEmptiedByQueue, parkSlice } from '../parking/park.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
-import type { Plan } from '../plan/plan.js';
+import type { Plan, PlanStep } from '../plan/plan.js';
+import { Rejections } from '../plan/rejections.js';
 import { rankBySeed } from '../plan/seed.js';
 import { type ProcessRecord } from '../snapshot/cluster-snapshot.js';
 import { Ledger } from '../snapshot/ledger.js';
@@ -7,6 +9,12 @@ import { bySizeDescending, sliceName } from '../snapshot/order.js';
 import { moveUnpinnedTasks } from './drain-tasks.js';
 import { drainableNode } from './drainable-node.js';
 import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from './move-anyway.js';
+
+interface DrainOptions {
+  allowUnprotected?: boolean;
+  /** With it, slices that fit nowhere are parked. A node that will not return has none. */
+  parking?: DrainMeasures;
+}
 
 /**
  * Empties a node for maintenance: it gets nothing new, and everything on it goes elsewhere, the largest first
@@ -18,9 +26,9 @@ import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from './move-anyway.js'
 export function planDrain(
   input: PlanInput,
   nodeId: string,
-  { allowUnprotected = false }: { allowUnprotected?: boolean } = {},
+  { allowUnprotected = false, parking }: DrainOptions = {},
 ): Plan {
-  const plan = drain(input, nodeId);
+  const plan = drain(input, nodeId, parking);
   if (!allowUnprotected) return plan;
   const { snapshot } = input;
   const moved = new Set(plan.steps.flatMap((step) => (step.action === 'move-slice' ? [step.drvm] : [])));
@@ -28,35 +36,45 @@ export function planDrain(
   const drvms = snapshot.drvms.map((drvm) =>
     !moved.has(drvm.id) && (slicesOf.get(drvm.id)?.length ?? 0) > 2 ? { ...drvm, replicas: 1 } : drvm,
   );
-  return drain({ ...input, snapshot: { ...snapshot, drvms } }, nodeId);
+  return drain({ ...input, snapshot: { ...snapshot, drvms } }, nodeId, parking);
 }
 
-function drain(input: PlanInput, nodeId: string): Plan {
+function drain(input: PlanInput, nodeId: string, parking: DrainMeasures | undefined): Plan {
   const { snapshot, policy, seed } = input;
   const { node, cordon, because } = drainableNode(snapshot, nodeId);
   const { name } = snapshot.nodes[node];
   const ledger = new Ledger(snapshot, { parts: MAX_PARTS_PER_PLAN });
   ledger.isOpen[node] = 0;
   const rank = rankBySeed(snapshot.nodes.length, seed);
-  const { steps: moves, rejections } = moveAllAnyway(
-    bySizeDescending(ledger, ledger.slicesOn[node]),
-    (slice, refused) => {
-      const stays = ledger.whyItStays(slice);
-      if (stays === null) return moveAnyway(ledger, slice, policy, rank, because, 'move-slice', refused);
-      if (stays === 'pinned-task') {
-        const inside = ledger.processesIn[slice].map((process) => snapshot.processes[process]);
-        refused.add(sliceName(ledger, slice), stays, namePinned(inside));
-        return [];
-      }
-      const what = FIRST[stays];
-      refused.add(sliceName(ledger, slice), stays, `${what}, then drain ${name} again`);
-      return [];
-    },
+  // The room goes first to the slices that cannot be parked.
+  const isLater = new Set(parking ? ledger.slicesOn[node].filter((slice) => canWait(ledger, slice)) : []);
+  const inOrder = bySizeDescending(ledger, ledger.slicesOn[node]).sort(
+    (a, b) => Number(isLater.has(a)) - Number(isLater.has(b)),
   );
-  const tasks = [...ledger.slicesOn[node]].flatMap((slice) =>
-    moveUnpinnedTasks(ledger, slice, policy, rank, because, rejections),
-  );
-  return completePlan('drain', input, [...cordon, ...moves, ...tasks], rejections);
+  const refusals = new Map<number, Rejections>();
+  const { steps } = moveAllAnyway(inOrder, (slice) => {
+    const refused = new Rejections();
+    refusals.set(slice, refused);
+    const stays = ledger.whyItStays(slice);
+    if (stays === null) return moveAnyway(ledger, slice, policy, rank, because, 'move-slice', refused);
+    const inside = ledger.processesIn[slice].map((process) => snapshot.processes[process]);
+    const more = stays === 'pinned-task' ? namePinned(inside) : `${FIRST[stays]}, then drain ${name} again`;
+    refused.add(sliceName(ledger, slice), stays, more);
+    return [];
+  });
+  const rejections = new Rejections();
+  const parked: PlanStep[] = [];
+  for (const slice of inOrder.filter((each) => ledger.sliceNode[each] === node)) {
+    if (parking && snapshot.slices[slice].parking) continue;
+    const refused = refusals.get(slice)!;
+    const moves = moveUnpinnedTasks(ledger, slice, policy, rank, because, refused);
+    const allFit = ledger.processesIn[slice].length === 0;
+    const step = parking ? parkSlice(ledger, slice, allFit, parking) : null;
+    if (step) parked.push(step);
+    if (!step || (step.mode === 'park' && !isEmptiedByQueue(ledger, slice))) steps.push(...moves);
+    if (!step || (step.mode === 'park' && !allFit)) rejections.include(refused);
+  }
+  return completePlan('drain', input, [...cordon, ...steps, ...parked], rejections);
 }
 
 const MAX_TASKS_NAMED = 10;

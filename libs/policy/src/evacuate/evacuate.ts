@@ -1,9 +1,12 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from '../drain/move-anyway.js';
+import { unparkSlices } from '../parking/unpark.js';
+import { ClusterState } from '../plan/cluster-state.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
-import type { Plan } from '../plan/plan.js';
+import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import { rankBySeed } from '../plan/seed.js';
+import type { ClusterSnapshot, SliceRecord } from '../snapshot/cluster-snapshot.js';
 import { Ledger } from '../snapshot/ledger.js';
 import { bySizeDescending, sliceName } from '../snapshot/order.js';
 
@@ -31,12 +34,17 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
     rejections.add(name, 'not-fenced', 'cut its power, or confirm that it is off');
     return completePlan('evacuate', input, [], rejections);
   }
-  const ledger = new Ledger(snapshot, { parts: MAX_PARTS_PER_PLAN });
+  // A parked slice may be all that is left of its DRVM, and the only one to merge with.
+  const affected = new Set(snapshot.slices.flatMap((slice) => (slice.nodeId === nodeId ? slice.drvmId : [])));
+  const canTakeOver = ({ drvmId, parking }: SliceRecord): boolean =>
+    parking === 'empty' && affected.has(drvmId);
+  const unparking = unparkSlices(snapshot, canTakeOver);
+  const ledger = new Ledger(snapshotAfter(snapshot, unparking), { parts: MAX_PARTS_PER_PLAN });
   const rank = rankBySeed(snapshot.nodes.length, seed);
   const weightOf = (slice: number): number => ledger.drvms[ledger.sliceDrvm[slice]].weight;
   const slices = bySizeDescending(ledger, ledger.slicesOn[node]).sort((a, b) => weightOf(b) - weightOf(a));
   const { steps, rejections } = moveAllAnyway(slices, (slice, refused) => {
-    const { isHome, hasImage } = snapshot.slices[slice] ?? {};
+    const { isHome, hasImage } = ledger.snapshot.slices[slice] ?? {};
     if (isHome || hasImage) {
       refused.add(sliceName(ledger, slice), hasImage ? 'suspended-primary' : 'home-lost');
       return [];
@@ -47,5 +55,12 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
     };
     return moveAnyway(ledger, slice, policy, rank, because, 'rebuild-slice', refused);
   });
-  return completePlan('evacuate', input, steps, rejections);
+  return completePlan('evacuate', input, [...unparking, ...steps], rejections);
+}
+
+function snapshotAfter(snapshot: ClusterSnapshot, steps: readonly PlanStep[]): ClusterSnapshot {
+  if (steps.length === 0) return snapshot;
+  const state = new ClusterState(snapshot);
+  for (const step of steps) state.apply(step);
+  return state.snapshot();
 }

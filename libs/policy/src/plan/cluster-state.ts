@@ -12,6 +12,12 @@ import { minNodesFor } from '../snapshot/replication.js';
 import type { PlanStep } from './plan.js';
 
 const MIB = 1 << 20;
+const PARKING_BY_MODE = {
+  park: 'empty',
+  save: 'empty',
+  suspend: 'suspended',
+  'keep-stopped': 'stopped',
+} as const;
 
 /**
  * A cluster to which steps are applied one by one, each checked against what must hold while it is under way and
@@ -102,6 +108,12 @@ export class ClusterState {
         break;
       case 'resize-slice':
         this.#resize(step);
+        break;
+      case 'park-slice':
+        this.sliceOf(step.drvm, step.node).parking = PARKING_BY_MODE[step.mode];
+        break;
+      case 'unpark-slice':
+        this.#unpark(step);
         break;
       case 'cordon':
         this.#node(step.node).isCordoned = true;
@@ -209,6 +221,7 @@ export class ClusterState {
     const present = this.#on(to).get(drvm);
     if ((present !== undefined) !== step.merges)
       throw conflict(`the slice of ${drvm} on ${to} was added or removed since planning`);
+    if (present?.parking === 'empty') throw conflict(`the slice of ${drvm} on ${to} is parked`);
     if (isAll && step.merges && !this.hasQuorumWithout(drvm, from))
       throw conflict(`${drvm} would have too few nodes to fail over`);
     const arrived: SliceRecord = {
@@ -258,6 +271,12 @@ export class ClusterState {
     }
     slice.held = after;
     slice.idleSinceMs = null;
+  }
+
+  #unpark({ drvm, node }: Extract<PlanStep, { action: 'unpark-slice' }>): void {
+    const { state, isCordoned } = this.#node(node);
+    if (state !== 'up' || isCordoned) throw conflict(`${node} is not in service`);
+    delete this.sliceOf(drvm, node).parking;
   }
 
   #powerOff(nodeId: string): void {

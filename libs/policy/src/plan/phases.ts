@@ -103,6 +103,18 @@ function footprintOf(
       const { drvm, from, to } = step;
       return sliceFootprint(drvm, [from], [to], slicesPerNode);
     }
+    case 'park-slice':
+    case 'unpark-slice': {
+      const { drvm, node } = step;
+      // Jobs are saved and DRVMs suspended last, after all that can leave the node has left.
+      const moves = step.action === 'park-slice' ? [`touch ${node}`] : [];
+      return {
+        before: [`slices ${drvm}`, `processes ${drvm}`, `switch ${node}`, ...moves],
+        leaves: [`slices ${drvm}`],
+        nodes: [],
+        max: UNLIMITED,
+      };
+    }
     case 'resize-slice': {
       const { drvm, node, before, after } = step;
       const changes = Object.keys(before).map(

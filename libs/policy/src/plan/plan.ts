@@ -1,4 +1,4 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import type { ParkingAction, ResourceAmounts } from '@drvs/contracts';
 import type { RejectionRule, StepReason } from './reasons.js';
 
 export type PlanKind =
@@ -59,6 +59,9 @@ export type PlanStep = Explained &
     /** The slice of a lost node is created again on another node, without its processes. */
     | ({ action: 'rebuild-slice' } & SliceTransfer)
     | { action: 'resize-slice'; drvm: string; node: string; before: ResourceAmounts; after: ResourceAmounts }
+    /** Neither changes an allocation. */
+    | { action: 'park-slice'; drvm: string; node: string; mode: Exclude<ParkingAction, 'unpark'> }
+    | { action: 'unpark-slice'; drvm: string; node: string }
     | { action: 'cordon'; node: string }
     | { action: 'uncordon'; node: string }
     | { action: 'power-off'; node: string; watts: number; seconds: number }

@@ -28,6 +28,17 @@ export class Rejections {
     this.#list.push({ what, rule, reason, when: NEVER.has(rule) ? 'never' : 'not-now', data });
   }
 
+  /** Adds all that another collection holds. */
+  include(other: Rejections): void {
+    for (const rejection of other.#list) {
+      const count = (this.#counts.get(rejection.rule) ?? 0) + 1;
+      this.#counts.set(rejection.rule, count);
+      if (count <= LISTED_PER_RULE) this.#list.push(rejection);
+    }
+    for (const [rule, count] of other.#counts)
+      this.#counts.set(rule, this.#counts.get(rule)! + Math.max(0, count - LISTED_PER_RULE));
+  }
+
   list(): Rejection[] {
     const rest = [...this.#counts].filter(([, count]) => count > LISTED_PER_RULE);
     return [

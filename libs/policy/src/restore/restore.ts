@@ -1,5 +1,6 @@
 import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { planBalance } from '../balance/balance.js';
+import { unparkSlices } from '../parking/unpark.js';
 import { ClusterState } from '../plan/cluster-state.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
@@ -11,7 +12,7 @@ import { bringBack, type Departure } from './bring-back.js';
 export type RestoreMode = 'return' | 'stay' | 'rebalance';
 
 /**
- * Opens a node again (one that is off is switched on) and, by `mode`, brings back what a drain moved off it, the last to
+ * Opens a node again (one that is off is switched on), unparks its slices and, by `mode`, brings back what a drain moved off it, the last to
  * leave first. What has gone elsewhere since, was deleted, or no longer fits stays where it is, and the plan says so.
  * Nobody who asked for this is kept waiting by cool-downs or the hour's budget of moves.
  * @throws DrvsError NotFound, or StateConflict when the node is down
@@ -52,6 +53,10 @@ export function planRestore(
   }
   const state = new ClusterState(snapshot);
   for (const step of open) state.apply(step);
+  // Before anything moves into them.
+  const unparking = unparkSlices(state.snapshot(), (slice) => slice.nodeId === nodeId);
+  for (const step of unparking) state.apply(step);
+  open.push(...unparking);
   const rejections = new Rejections();
   if (mode === 'rebalance') {
     const balance = planBalance({ ...input, snapshot: state.snapshot() });

@@ -79,7 +79,17 @@ export interface DrvmRecord {
   replicasApart: 'node' | 'domain';
   /** Copies of its files; default 1. No plan takes it below `minNodesFor(replicas)` nodes that are up. */
   replicas?: number;
+  /** It is stopped or suspended. */
+  isStopped?: boolean;
 }
+
+/**
+ * A parked slice keeps its allocation on a drained node, and runs nothing until the node returns.
+ * - `empty`: it has no container and is no peer. Its DRVM runs on the other slices.
+ * - `stopped`: its DRVM is stopped, and needs this slice to start.
+ * - `suspended`: as `stopped`, but the drain suspended the DRVM, so the node's return resumes it.
+ */
+export type Parking = 'empty' | 'stopped' | 'suspended';
 
 /** What a DRVM has on a node; at most one per DRVM and node. In every class guaranteed <= held <= ceiling. */
 export interface SliceRecord {
@@ -113,6 +123,7 @@ export interface SliceRecord {
   toStart?: ResourceAmounts;
   /** Its DRVM is suspended: its programs are not listed, and will resume where the slice is. */
   isSuspended?: boolean;
+  parking?: Parking;
 }
 
 export interface ProcessRecord {

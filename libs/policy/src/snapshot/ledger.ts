@@ -71,6 +71,8 @@ export class Ledger {
   readonly #replicasAt = new Map<number, number>();
   /** The slices of each replicated DRVM. They are never cut into parts. */
   readonly #replicatedSlices = new Map<number, number[]>();
+  /** `drvm * nodeCount + node` of the parked slices that have no container. */
+  readonly #parkedAt = new Set<number>();
   readonly #eligible = new Map<string, Uint8Array>();
   readonly #eligibleOf: (Uint8Array | undefined)[];
   readonly #cpuTargets = new Map<CpuRule, CpuTargets>();
@@ -141,6 +143,7 @@ export class Ledger {
       this.sliceNode[slice] = node;
       this.sliceDrvm[slice] = drvm;
       sliceAt.set(drvm * n + node, slice);
+      if (record.parking === 'empty') this.#parkedAt.add(drvm * n + node);
       if ((drvms[drvm].replicas ?? 1) > 1)
         this.#replicatedSlices.set(drvm, [...(this.#replicatedSlices.get(drvm) ?? []), slice]);
       write(this.sliceGuaranteed, slice, record.guaranteed);
@@ -336,8 +339,16 @@ export class Ledger {
     return left;
   }
 
-  /** Whether exclusive use, or DRVMs that avoid each other, keep a slice from a node. */
+  /** Whether the slice's DRVM has a parked slice on that other node. It has no container, so nothing can move into it. */
+  meetsParked(slice: number, node: number): boolean {
+    return (
+      node !== this.sliceNode[slice] && this.#parkedAt.has(this.sliceDrvm[slice] * this.nodeCount + node)
+    );
+  }
+
+  /** Whether exclusive use, DRVMs that avoid each other, or a parked slice keep a slice from a node. */
   isKeptOut(slice: number, node: number): boolean {
+    if (this.meetsParked(slice, node)) return true;
     const drvm = this.sliceDrvm[slice];
     const owner = this.exclusiveTo[node];
     if (owner >= 0 && owner !== drvm) return true;

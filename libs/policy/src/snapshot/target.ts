@@ -90,6 +90,7 @@ function firstRule(
   }
   if (!ledger.couldStartOn(slice, node)) return 'too-large';
   if (ledger.isOpen[node] === 0 || wish.except?.[node] === 1) return 'not-up';
+  if (ledger.meetsParked(slice, node)) return 'busy';
   if (ledger.isKeptOut(slice, node)) return 'exclusive';
   if (!ledger.keepsQuorum(slice, node)) return 'quorum';
   if (!ledger.fits(slice, node, wish.room === 'free' ? ledger.free : ledger.floorFree)) return 'no-room';

@@ -118,6 +118,10 @@ function reverse(
       rejections.add(name, back.rule, back.words);
       return [];
     }
+    // A parked slice comes back when its node is uncordoned.
+    case 'park-slice':
+    case 'unpark-slice':
+      return [];
     case 'rebuild-slice':
       rejections.add(nodeName(step.from), 'no-longer-so', 'the evacuation of a lost node cannot be undone');
       return [];

@@ -1,7 +1,7 @@
+import type { Parking } from '@drvs/policy';
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
-import type { Parking } from '../../platform/resources/parking.js';
 import { recordReopenedPorts, recordSliceOutages } from './outages.js';
 
 /** A transaction, or the client itself for a write that stands alone. */

@@ -222,6 +222,9 @@ export class SliceChanges {
         requireReachableOrFenced(drvm, slice);
         await replaceFencedPrimary(tx, drvmId);
         const heirId = successorNodeId && sliceOn(drvm, successorNodeId).id;
+        // The DRVM resumes on the node that takes its programs.
+        if (heirId && slice.parking === 'suspended')
+          await sliceRepository.setParking(tx, { id: heirId }, 'suspended');
         return {
           sliceId: slice.id,
           nodeId,

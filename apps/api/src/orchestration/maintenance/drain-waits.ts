@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, type DrainPreviewView, DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
+import type { DrainMeasures } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { accountHolders } from '../../drvms/people/account-holders.js';
@@ -10,7 +11,6 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import type { PreviewOptions } from '../plans/drain-preview.js';
 import { DrainPreviewService } from '../plans/drain-preview.service.js';
-import type { DrainMeasures } from '../plans/parking-steps.js';
 import { nameTasks } from '../plans/task-moves.js';
 import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
 

@@ -1,6 +1,6 @@
 import { RESTORE_MODES } from '@drvs/contracts';
+import type { DrainMeasures } from '@drvs/policy';
 import { z } from 'zod';
-import type { DrainMeasures } from '../plans/parking-steps.js';
 import { Suspend } from '../plans/plan-request.js';
 
 export const WithinSeconds = z

@@ -21,7 +21,7 @@ import { Database } from '../../platform/database/database.js';
 import { clusterPlan } from '../plans/cluster-plan.js';
 import type { LiveNode } from '../plans/live-snapshot.js';
 import { LiveStates, type Observation } from '../plans/live-state.service.js';
-import { isParkingStep } from '../plans/parking-steps.js';
+import { workStepOf } from '../plans/parking-steps.js';
 import { policyOf } from '../plans/planner-settings.js';
 import { PlannerSettings } from '../plans/planner-settings.service.js';
 import type { UpgradePlanRequest, UpgradeRequest } from './maintenance-request.js';
@@ -168,7 +168,9 @@ function staying(
   const wish = { kind: 'drain', nodeId: node.id, remove: false, ...options } as const;
   const { steps, rejected } = clusterPlan(seen, policy, wish, true);
   const moved = new Set(
-    steps.flatMap((step) => (step.action === 'move-slice' || isParkingStep(step) ? [step.drvmId] : [])),
+    steps
+      .map(workStepOf)
+      .flatMap((step) => (step.action === 'move-slice' || step.action === 'parking' ? [step.drvmId] : [])),
   );
   return node.slices
     .filter((slice) => isOutdated(slice, version) && !moved.has(slice.drvmId) && !seen.busy.has(slice.drvmId))

@@ -8,6 +8,7 @@ import type {
 import {
   adviceFor,
   type Departure,
+  type DrainMeasures,
   type PhaseLimits,
   type Plan,
   type PlanInput,
@@ -29,7 +30,7 @@ import { outagesOfLeaving, portOutages } from '../../cluster/slices/outages.js';
 import { chargedOf, fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { liveSnapshot } from './live-snapshot.js';
 import type { Observation } from './live-state.service.js';
-import { type DrainMeasures, withParking, withUnparking } from './parking-steps.js';
+import { publicParkingStep, type WorkStep, workStepOf } from './parking-steps.js';
 
 /** Between equals the planners decide by this. */
 const SEED = 1;
@@ -66,17 +67,12 @@ export function clusterPlan(
   const input: PlanInput = { snapshot, policy, seed: SEED };
   const plan = planFor(input, wish, seen, seesAll);
   const phases = phasesOfSteps(snapshot, plan.steps, LIMITS);
-  const planned = plan.steps.map(
+  const steps = plan.steps.map(
     (step, place): ClusterPlanStep => ({
       ...stepOf(seen, step, plan.steps.slice(0, place)),
-      why: step.why,
       phase: phases[place]!,
     }),
   );
-  const { steps, settled = [] }: { steps: ClusterPlanStep[]; settled?: string[] } =
-    wish.kind === 'drain' && !wish.remove
-      ? withParking(seen, snapshot, planned, wish)
-      : { steps: wish.kind === 'restore' ? withUnparking(seen, planned, wish.nodeId) : planned };
   const node =
     wish.kind === 'drain' && wish.remove ? seen.nodes.find(({ id }) => id === wish.nodeId) : undefined;
   if (node) {
@@ -108,7 +104,7 @@ export function clusterPlan(
     },
     cost,
     rejected: [
-      ...plan.rejected.filter(({ what }) => !settled.includes(what.split('@', 1)[0]!)).map(rejectionOf),
+      ...plan.rejected.map(rejectionOf),
       ...[...seen.silent].map(([id, why]) => ({
         what: nameOf(seen.drvms, id),
         reason: `its processes are not known: ${why}`,
@@ -132,7 +128,7 @@ function planFor(input: PlanInput, wish: PlanWish, seen: Observation, seesAll: b
     case 'power':
       return planWake({ ...input, forecastCpuMilli: wish.forecastCpuMilli, waiting: wish.waiting });
     case 'drain':
-      return planDrain(input, wish.nodeId, wish);
+      return planDrain(input, wish.nodeId, { ...wish, parking: wish.remove ? undefined : wish });
     case 'restore':
       return planRestore(input, wish.nodeId, wish.departures, wish.mode);
     case 'evacuate':
@@ -140,7 +136,7 @@ function planFor(input: PlanInput, wish: PlanWish, seen: Observation, seesAll: b
     case 'undo':
       return planUndo(
         input,
-        wish.done.flatMap((step) => policyStepOf(seen, step)),
+        wish.done.flatMap((step) => policyStepOf(seen, workStepOf(step))),
       );
   }
 }
@@ -159,15 +155,18 @@ function rejectionOf({ what, reason, rule, when }: Plan['rejected'][number]): Pl
 }
 
 function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[]): ClusterPlanStep {
-  const { reason } = step;
+  const { reason, why } = step;
   switch (step.action) {
+    case 'park-slice':
+    case 'unpark-slice':
+      return publicParkingStep(seen, step);
     case 'cordon':
     case 'uncordon':
-      return { action: step.action, node: nameOf(seen.nodes, step.node), nodeId: step.node, reason };
+      return { action: step.action, node: nameOf(seen.nodes, step.node), nodeId: step.node, reason, why };
     case 'power-off':
     case 'power-on': {
       const { action, watts, seconds } = step;
-      return { action, node: nameOf(seen.nodes, step.node), nodeId: step.node, watts, seconds, reason };
+      return { action, node: nameOf(seen.nodes, step.node), nodeId: step.node, watts, seconds, reason, why };
     }
     case 'migrate-process': {
       const { action, drvm, pid, bytes, pauseMs } = step;
@@ -184,6 +183,7 @@ function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[])
         bytes,
         pauseMs,
         reason,
+        why,
       };
     }
     case 'move-slice':
@@ -218,6 +218,7 @@ function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[])
         pauseMs,
         seconds,
         reason,
+        why,
       };
     }
     case 'resize-slice':
@@ -230,12 +231,13 @@ function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[])
         before: toAmounts(step.before),
         after: toAmounts(step.after),
         reason,
+        why,
       };
   }
 }
 
 /** A step that was carried out, as the planners know it; none where its nodes are gone. */
-function policyStepOf(seen: Observation, step: ClusterPlanStep): PlanStep[] {
+function policyStepOf(seen: Observation, step: WorkStep): PlanStep[] {
   const cause = { reason: step.reason, why: { code: 'taken-back' as const, data: {} } };
   switch (step.action) {
     case 'cordon':
@@ -276,11 +278,11 @@ function policyStepOf(seen: Observation, step: ClusterPlanStep): PlanStep[] {
       ];
     }
     case 'resize-slice': {
-      // Parked slices come back when their node is uncordoned.
-      if (step.parking) return [];
       const { action, drvmId: drvm, nodeId: node, before, after } = step;
       return [{ action, drvm, node, before: fromAmounts(before), after: fromAmounts(after), ...cause }];
     }
+    // A parked slice comes back when its node is uncordoned.
+    case 'parking':
     case 'remove-node':
       return [];
   }

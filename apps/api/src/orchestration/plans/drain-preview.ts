@@ -9,11 +9,11 @@ import {
   type MoveCheck,
   type UnfitJob,
 } from '@drvs/contracts';
-import { migrationCost, modelFor, type PlannerPolicy } from '@drvs/policy';
+import { type DrainMeasures, migrationCost, modelFor, type PlannerPolicy } from '@drvs/policy';
 import { clusterPlan } from './cluster-plan.js';
 import { type Observation, withoutPins } from './live-state.service.js';
 import type { MeasuredProcess } from './measured-load.js';
-import { type DrainMeasures, isParkingStep, type ParkingStep, plansOwnDrain } from './parking-steps.js';
+import { type ParkingStep, parkingStepsOf, plansOwnDrain } from './parking-steps.js';
 
 /** Written to the pool and read back, at 1 Gbit/s. */
 const SAVED_BYTES_PER_SECOND = 60_000_000;
@@ -85,7 +85,7 @@ export async function previewDrain(
   const wish = { kind: 'drain', nodeId, remove: false, saveJobs, suspend } as const;
   const { steps, rejected } = clusterPlan(seen, policy, wish, true);
   // As in the drain itself, a pinned task does not change what becomes of a slice without room.
-  const parkings = clusterPlan(withoutPins(seen), policy, wish, true).steps.filter(isParkingStep);
+  const parkings = parkingStepsOf(clusterPlan(withoutPins(seen), policy, wish, true).steps);
   const here = new Set(slices.flatMap(({ drvmId, parking }) => (parking ? [] : drvmId)));
   /** The planner's moves that a DRVM's queue replaces with its own. */
   const replaced = new Set<ClusterPlanStep>();

@@ -6,6 +6,7 @@ import {
   isTolerated,
   type NodePowerState,
   type NodeRecord,
+  type Parking,
   type SliceRecord,
 } from '@drvs/policy';
 import { isFenced } from '../../cluster/nodes/fenced.js';
@@ -175,6 +176,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         avoids: of('apart'),
         replicasApart: 'node',
         replicas: replicasOf(drvm),
+        isStopped: drvm.state === 'stopped',
       };
     }),
     slices: nodes.flatMap(({ slices }) =>
@@ -245,6 +247,7 @@ function sliceRecord(
     ...(drvm?.ports.some((port) => port.nodeId === nodeId) && { hasPublishedPort: true }),
     ...(isReleased && { toStart: chargedOf({ ...slice, isReleased: false }) }),
     ...(drvm?.suspendedAt && { isSuspended: true }),
+    ...(slice.parking !== null && { parking: slice.parking as Parking }),
     // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.
     ...(isHome && !(drvm.state === 'stopped' && isReplicated(drvm)) ? { isHome } : {}),
     ...(isHome && isReplicated(drvm) && isImageOnPrimary(drvm) && { hasImage: true }),

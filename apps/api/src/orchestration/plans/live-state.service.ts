@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, DrvsError, includesAccess, type ProcessRow } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { isFenced } from '../../cluster/nodes/fenced.js';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
 import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -12,6 +13,7 @@ import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { accessTo } from '../../platform/grants/drvm-access.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
 import { type MeasuredProcess, measuredLoad } from './measured-load.js';
 
@@ -57,7 +59,7 @@ export class LiveStates {
     }));
     // Not after the measuring: one slow DRVM would make every node's last heartbeat look old.
     const atMs = Date.now();
-    const running = drvms.filter(({ state }) => ASKED_IN.has(state));
+    const running = drvms.filter((drvm) => ASKED_IN.has(drvm.state) && !hasOnlyParkedSlices(drvm, nodes));
     const before = await this.#check(running);
     await delay(this.config.measureMs);
     const after = await this.#check(running.filter(({ id }) => !(before.get(id) instanceof DrvsError)));
@@ -109,6 +111,14 @@ export class LiveStates {
     });
     return seen;
   }
+}
+
+/** All its containers were on nodes that are fenced. It runs nothing, so its silence must not hold up its parked slices. */
+function hasOnlyParkedSlices({ id }: LiveDrvm, nodes: readonly LiveNode[]): boolean {
+  const left = nodes.flatMap((node) =>
+    isFenced(node) ? [] : node.slices.filter(({ drvmId }) => drvmId === id),
+  );
+  return left.length > 0 && !left.some(isPresent);
 }
 
 function readNodes(tx: Transaction): Promise<LiveNode[]> {

@@ -19,7 +19,6 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { forgetDepartures, leftBusy } from './departures.js';
-import { isParkingStep } from './parking-steps.js';
 import { outcomeOf, summaryOf } from './plan-outcome.js';
 import { PlanParking } from './plan-parking.js';
 import { PlanSlices } from './plan-slices.js';
@@ -61,10 +60,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   }
 
   deadlineMs({ action, work }: ApplyStep): number {
-    if (work && isParkingStep(work)) {
-      const bytes = Math.max(work.before.memoryMiB, work.after.memoryMiB) * 2 ** 20;
-      return DEADLINE_MS.park + transferTimeMs(SAVE_PASSES * bytes);
-    }
+    if (work?.action === 'parking')
+      return DEADLINE_MS.park + transferTimeMs(SAVE_PASSES * work.memoryMiB * 2 ** 20);
     const isMove = work?.action === 'migrate-process' || work?.action === 'move-slice';
     const diskGiB = work?.action === 'move-slice' ? work.guaranteed.diskGiB : 0;
     return DEADLINE_MS[action] + (isMove ? transferTimeMs(work.bytes) : 0) + vacateTimeMs(diskGiB);
@@ -83,10 +80,6 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
 
   async perform(step: ApplyStep, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
     const { work } = step;
-    if (work && isParkingStep(work)) {
-      const { operationId, log } = context;
-      return this.parking.perform(work, { ...options, cancel: withGrace(options), operationId, log });
-    }
     switch (work?.action) {
       case undefined:
         return this.#conclude(context, options);
@@ -101,6 +94,10 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
         return this.#switch(work, context, options);
       case 'migrate-process':
         return this.#move(work, context, cancellable(options, withGrace(options)));
+      case 'parking': {
+        const { operationId, log } = context;
+        return this.parking.perform(work, { ...options, cancel: withGrace(options), operationId, log });
+      }
       case 'resize-slice':
         return this.slices.resize(work, context, { ...options, cancel: withGrace(options) });
       case 'move-slice':

@@ -2,7 +2,7 @@ import { type Amounts, type ClusterPlanStep, MigrationResult, type PlanOutcome }
 import { adviceFor, wordsFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { OperationStep } from '../../gen/client.js';
-import { isParkingStep, type ParkingStep } from './parking-steps.js';
+import { type ParkingStep, workStepOf } from './parking-steps.js';
 import { ParkingOutput } from './plan-parking.js';
 import { MovedSlice } from './plan-slices.js';
 import type { PlanWork } from './plan-work.js';
@@ -44,12 +44,12 @@ export function outcomeOf(
     stays: [...rejected],
   };
   for (const { position, name, state, error, output } of rows) {
-    const step = work[position];
+    const step = work[position] && workStepOf(work[position]);
     if (!step) continue;
     if (state === 'skipped') outcome.skipped.push({ step: name, reason: error ?? '' });
     else if (state !== 'succeeded') {
       outcome.notDone.push({ step: name, reason: error ?? 'it was not started' });
-    } else if (isParkingStep(step)) noteParking(outcome, step, output);
+    } else if (step.action === 'parking') noteParking(outcome, step, output);
     else note(outcome, step, output);
   }
   return outcome;

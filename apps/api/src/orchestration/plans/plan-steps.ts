@@ -1,5 +1,6 @@
 import type { ClusterPlanStep } from '@drvs/contracts';
 import type { PlannedStep } from '../../operations/operation-plan.js';
+import { type WorkStep, workStepOf } from './parking-steps.js';
 
 export const DEADLINE_MS = {
   cordon: 30_000,
@@ -16,12 +17,12 @@ type PlanAction = keyof typeof DEADLINE_MS;
 
 export interface ApplyStep extends PlannedStep<PlanAction> {
   /** Null in the last step. */
-  work: ClusterPlanStep | null;
+  work: WorkStep | null;
 }
 
 /** Plans that were kept before there were phases have one step after another. */
 export function planSteps(work: readonly ClusterPlanStep[]): ApplyStep[] {
-  const steps = work.map((step, position): ApplyStep => {
+  const steps = work.map(workStepOf).map((step, position): ApplyStep => {
     const { action, name } = namedStep(step);
     return { position, phase: step.phase ?? position, action, name, slice: null, work: step };
   });
@@ -30,7 +31,7 @@ export function planSteps(work: readonly ClusterPlanStep[]): ApplyStep[] {
   return [...steps, { ...conclusion, action: 'conclude', name: 'summarize the results' }];
 }
 
-function namedStep(work: ClusterPlanStep): { action: PlanAction; name: string } {
+function namedStep(work: WorkStep): { action: PlanAction; name: string } {
   switch (work.action) {
     case 'cordon':
       return { action: 'cordon', name: `cordon ${work.node}` };
@@ -55,11 +56,11 @@ function namedStep(work: ClusterPlanStep): { action: PlanAction; name: string } 
       const { drvm, from, to } = work;
       return { action: 'move-slice', name: `rebuild the slice of ${drvm} from ${from} on ${to}` };
     }
+    case 'parking': {
+      const verb = work.parking === 'unpark' ? 'unpark' : 'park';
+      return { action: 'park', name: `${verb} the slice of ${work.drvm} on ${work.node}` };
+    }
     case 'resize-slice':
-      if (work.parking) {
-        const verb = work.parking === 'unpark' ? 'unpark' : 'park';
-        return { action: 'park', name: `${verb} the slice of ${work.drvm} on ${work.node}` };
-      }
       return { action: 'change-slice', name: `change the limits of ${work.drvm} on ${work.node}` };
   }
 }

@@ -11,7 +11,7 @@ import {
   type PlannerKind,
   type ResourceAmounts,
 } from '@drvs/contracts';
-import type { Departure } from '@drvs/policy';
+import type { Departure, DrainMeasures } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
@@ -34,7 +34,7 @@ import { clusterPlan, type PlannedCluster, type PlanWish } from './cluster-plan.
 import { forgetDepartures } from './departures.js';
 import { generationsOf } from './live-snapshot.js';
 import { LiveStates, type Observation, withoutPins } from './live-state.service.js';
-import { type DrainMeasures, isParkingStep } from './parking-steps.js';
+import { parkingStepsOf } from './parking-steps.js';
 import { claimsOf, clashOf } from './plan-claims.js';
 import type { PlanRequest } from './plan-request.js';
 import { PlanWork } from './plan-work.js';
@@ -353,7 +353,7 @@ export class PlansService {
     const seen = await this.states.observe(actor);
     const wish: PlanWish = { kind: 'restore', nodeId: node.id, mode: 'stay', departures: [] };
     const planned = clusterPlan(seen, policyOf(await this.settings.kept()), wish, true);
-    if (planned.steps.length === 0 || !planned.steps.every(isParkingStep)) return;
+    if (planned.steps.length === 0 || parkingStepsOf(planned.steps).length < planned.steps.length) return;
     const question: Question = { kind: 'restore', node, tenantId: null, request: {}, origin: 'automatic' };
     const { id } = await this.#keep(actor, question, seen, planned);
     await this.apply(actor, id).finally(() => this.discardUnapplied(id));

@@ -1,5 +1,6 @@
 import { DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { FENCED } from '../../cluster/nodes/fenced.js';
 import { systemActor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
@@ -17,6 +18,7 @@ export class UnparkLoop extends RecurringService {
   readonly #logger = new Logger('Planner');
   /** By node id. The wait between two attempts grows with the time since the first. */
   readonly #attempts = new Map<string, { firstMs: number; nextMs: number }>();
+  #fencedSlices = 0;
   protected readonly rounds = new Recurring(POLL_INTERVAL_MS, (signal) => this.#round(signal), this.#logger);
 
   constructor(
@@ -25,6 +27,13 @@ export class UnparkLoop extends RecurringService {
     private readonly plans: PlansService,
   ) {
     super();
+  }
+
+  /** A fence or an evacuation may be all that a parked slice has waited for. */
+  async #retryAfterFence(): Promise<void> {
+    const count = await this.database.unrestricted.slice.count({ where: { node: FENCED } });
+    if (count !== this.#fencedSlices) this.#attempts.clear();
+    this.#fencedSlices = count;
   }
 
   async #round(signal?: AbortSignal): Promise<void> {
@@ -36,6 +45,7 @@ export class UnparkLoop extends RecurringService {
       },
       select: { id: true, name: true },
     });
+    if (nodes.length > 0) await this.#retryAfterFence();
     for (const id of this.#attempts.keys())
       if (!nodes.some((node) => node.id === id)) this.#attempts.delete(id);
     for (const { id, name } of nodes) {
