@@ -162,6 +162,16 @@ export const RecordedShare = z.object({
 });
 export type RecordedShare = z.infer<typeof RecordedShare>;
 
+/** A slice that keeps its allocation and is no peer, because it is parked or its node is fenced. */
+export const ParkedSlice = z.object({
+  index: z.int(),
+  nodeName: z.string(),
+  guaranteed: ResourceAmounts,
+  ceiling: ResourceAmounts,
+  deviceKeys: z.array(z.string()),
+});
+export type ParkedSlice = z.infer<typeof ParkedSlice>;
+
 /** All a container needs to start; the agent keeps it on disk and can start the container again without the API. */
 export const ContainerSpec = z.object({
   drvmId: z.string(),
@@ -201,6 +211,7 @@ export const ContainerSpec = z.object({
       deviceKeys: z.array(z.string()),
       /** Of a private DRVM. */
       shares: z.array(RecordedShare).optional(),
+      parked: z.array(ParkedSlice).optional(),
     })
     .optional(),
   /** Of this node. */

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type ErrorCode, msg, OpenForWriting } from '@drvs/contracts';
 import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
 import { writeChanges } from '../repository/incremental/write-changes.js';
 import type { Restic } from '../repository/restic.js';
@@ -68,7 +69,7 @@ async function findWritten(step: BackupStep): Promise<Set<string> | undefined> {
   const options = { signal: step.signal, timeoutMs: WRITERS_TIMEOUT_MS };
   try {
     const lists = await Promise.all(
-      slices.map(async ({ node }) => {
+      slices.filter(isPresent).map(async ({ node }) => {
         const { result } = await (await step.agentOf(node)).call('pool.callFiles', request, options);
         return OpenForWriting.result.parse(result).inodes;
       }),

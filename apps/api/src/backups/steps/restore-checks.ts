@@ -5,6 +5,7 @@ import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { vmSpecOf } from '../../drvms/state/vm-spec.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import { lengthOf, type Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
 
@@ -49,7 +50,9 @@ export function requireFit(manifest: Manifest, target: DrvmRow): void {
 
 /** A restore restarts the DRVM, which could not start again. */
 export function requireAllNodes({ name, slices }: DrvmRow): void {
-  const down = slices.find(({ node }) => Date.now() - (node.lastSeenAt?.getTime() ?? 0) > NODE_DOWN_AFTER_MS);
+  const down = slices
+    .filter(isPresent)
+    .find(({ node }) => Date.now() - (node.lastSeenAt?.getTime() ?? 0) > NODE_DOWN_AFTER_MS);
   if (down === undefined) return;
   throw new DrvsError(
     'StateConflict',

@@ -2,6 +2,7 @@ import type { Parking } from '@drvs/policy';
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { FENCED } from '../nodes/fenced.js';
 import { recordReopenedPorts, recordSliceOutages } from './outages.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
@@ -82,6 +83,10 @@ export const sliceRepository = {
 
   async remove(tx: Transaction, where: Where): Promise<void> {
     await recordSliceOutages(tx, where);
+    // The specs of the other slices list one that is no peer.
+    const listed = { AND: [where, { OR: [{ parking: 'empty' }, { node: FENCED }] }] };
+    for (const { drvmId } of await tx.slice.findMany({ where: listed, select: { drvmId: true } }))
+      await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
     await tx.slice.deleteMany({ where });
   },
 
@@ -203,8 +208,10 @@ export const sliceRepository = {
       WHERE drvm_id = ${drvmId}::uuid`;
   },
 
+  /** A parked slice has no spec of its own: those of its DRVM's other slices describe it. */
   async renewSpec(tx: Writer, sliceId: string): Promise<void> {
-    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE id = ${sliceId}::uuid`;
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE id = ${sliceId}::uuid
+      OR drvm_id = (SELECT drvm_id FROM slice WHERE id = ${sliceId}::uuid AND parking = 'empty')`;
   },
 
   /** Derives a slice's loans from the open rows of `job_loan`, and renews its spec. */

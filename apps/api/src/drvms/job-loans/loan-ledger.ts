@@ -73,6 +73,15 @@ const OPEN = {
     FROM job_loan WHERE ended_at IS NULL`,
 };
 
+/** Ends what a DRVM lends and borrows, at once. The nodes get their new limits with their next reports. */
+export async function endLoansOf(tx: Transaction, drvmId: string): Promise<void> {
+  const ended = await tx.$queryRaw<{ borrower: string; lender: string }[]>`
+    UPDATE job_loan SET ended_at = now() WHERE ended_at IS NULL AND ${drvmId}::uuid IN (lender_drvm_id, borrower_drvm_id)
+    RETURNING borrower_slice_id::text AS borrower, lender_slice_id::text AS lender`;
+  for (const side of ['borrower', 'lender'] as const)
+    for (const loan of ended) await sliceRepository.applyJobLoans(tx, loan[side]);
+}
+
 @Injectable()
 export class LoanLedger {
   constructor(

@@ -1,9 +1,11 @@
 import { X509Certificate } from 'node:crypto';
-import { type CampusAddress, type ContainerSpec, pemBlocks } from '@drvs/contracts';
+import { type CampusAddress, type ContainerSpec, type ParkedSlice, pemBlocks } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma } from '../../gen/client.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { isPresent } from '../../platform/resources/parking.js';
+import { endLoansOf } from '../job-loans/loan-ledger.js';
 import { type SpecifiedDrvm, termColumns } from '../state/container-spec.js';
 import { deviceRepository } from '../state/device.repository.js';
 import { drvmRepository } from '../state/drvm.repository.js';
@@ -25,6 +27,8 @@ export interface Adoption extends AdoptionPlan {
   leftovers: { nodeId: string; sliceIndex: number }[];
   /** Missing slices whose nodes are connected but empty: they are created anew. */
   wiped: { index: number; nodeId: string }[];
+  /** They are recorded as parked, and start as soon as their nodes are in service. */
+  parked: (ParkedSlice & { nodeId: string })[];
 }
 
 /** Makes the database say what the nodes hold. @returns warnings about what could not be restored */
@@ -34,6 +38,8 @@ export async function writeAdoption(
   adoption: Adoption,
 ): Promise<string[]> {
   const { drvmId, tenantId, recorded, latest, members, wiped } = adoption;
+  // Its slices are recorded anew at their full size, which includes what they have lent.
+  await endLoansOf(tx, drvmId);
   const authority = await writeDrvm(tx, secrets, adoption);
   const warnings = latest && recorded ? await adoptAccess(tx, recorded, latest) : [];
   const adopted = members.filter(({ reason }) => latest || reason !== null);
@@ -57,6 +63,8 @@ export async function writeAdoption(
       host,
       port,
       certificate,
+      // A DRVM that a drain has suspended still resumes with its node.
+      parking: wanted === 'stopped' ? waitingFor(recorded, nodeId) : null,
       containerState: wanted === 'running' ? 'starting' : 'stopped',
       ...termsIn(spec),
     });
@@ -67,6 +75,7 @@ export async function writeAdoption(
       const { host, port } = latest.peers.find(({ index }) => index === slice.index) ?? {};
       await sliceRepository.create(tx, { drvmId, tenantId, ...slice, host, port, ...termsIn(latest) });
     }
+    for (const slice of adoption.parked) warnings.push(...(await writeParked(tx, adoption, slice)));
     // The lease may have been extended since the dump, and its end would delete the DRVM.
     const hadExpired = await leaseRepository.removeIfExpired(tx, drvmId);
     if (hadExpired) warnings.push('its lease had ended according to the database, and was removed');
@@ -90,6 +99,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
       recorded?.nextSliceIndex ?? 0,
       latest?.definition?.nextSliceIndex ?? 0,
       ...new Set(indexes),
+      ...adoption.parked.map(({ index }) => index + 1),
     ),
     generation: (recorded?.generation ?? 0) + 1,
     ...(latest && {
@@ -99,6 +109,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
       stops: latest.stops ?? 0,
       wantedState: primary.wanted,
       state: primary.wanted,
+      ...(primary.wanted === 'running' && { suspendedAt: null }),
       detail: '',
       request: {
         ...((latest.definition?.request ?? recorded?.request) as Prisma.InputJsonObject),
@@ -123,6 +134,28 @@ function termsIn({ definition, limits }: ContainerSpec) {
   return { ...termColumns({ guaranteed, ceiling, held: guaranteed }), exclusive };
 }
 
+function waitingFor(recorded: SpecifiedDrvm | null, nodeId: string): string | null {
+  return recorded?.slices.find((slice) => slice.nodeId === nodeId && isPresent(slice))?.parking ?? null;
+}
+
+async function writeParked(
+  tx: Transaction,
+  { drvmId, tenantId, latest }: Adoption,
+  { index, nodeId, nodeName, guaranteed, ceiling, deviceKeys }: Adoption['parked'][number],
+): Promise<string[]> {
+  const owner = { drvmId, tenantId, nodeId };
+  await deviceRepository.detach(tx, { drvmId, nodeId });
+  await sliceRepository.create(tx, {
+    ...owner,
+    index,
+    parking: 'empty',
+    containerState: 'parked',
+    exclusive: latest?.definition?.exclusive,
+    ...termColumns({ guaranteed, ceiling, held: guaranteed }),
+  });
+  return attachDevices(tx, owner, nodeName, deviceKeys);
+}
+
 async function writeGrants(
   tx: Transaction,
   { drvmId, tenantId }: Adoption,
@@ -135,7 +168,20 @@ async function writeGrants(
     const isPublished = await portRepository.publishIfFree(tx, { ...owner, port, target: to, sources: from });
     if (!isPublished) warnings.push(`port ${port} of ${node} is published by another DRVM`);
   }
-  for (const key of spec.definition?.deviceKeys ?? spec.devices?.map((device) => device.key) ?? []) {
+  const keys = spec.definition?.deviceKeys ?? spec.devices?.map((device) => device.key) ?? [];
+  return [...warnings, ...(await attachDevices(tx, owner, node, keys))];
+}
+
+/** @returns a warning for each device that is not free */
+async function attachDevices(
+  tx: Transaction,
+  owner: Record<'drvmId' | 'tenantId' | 'nodeId', string>,
+  node: string,
+  keys: readonly string[],
+): Promise<string[]> {
+  const { nodeId } = owner;
+  const warnings: string[] = [];
+  for (const key of keys) {
     const device = await tx.providedDevice.findFirst({ where: { nodeId, key, present: true, reserved: 0 } });
     const isAttached = device && (await deviceRepository.attachIfFree(tx, { ...owner, deviceId: device.id }));
     if (!isAttached) warnings.push(`device ${key} of ${node} is not available`);

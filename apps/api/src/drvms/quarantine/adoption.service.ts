@@ -10,12 +10,14 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../state/container-spec.js';
 import { AGENT_CALL, describeCopy } from '../state/stored-copy.js';
 import { type Candidate, planAdoption } from './adoption-plan.js';
 import { type Adoption, writeAdoption } from './adoption-writes.js';
 import { CopyVerdicts } from './copy-verdicts.js';
+import { parkedSlicesIn } from './parked-slices.js';
 import { findQuarantined } from './quarantine.service.js';
 
 const START_WAIT_MS = 30_000;
@@ -60,6 +62,15 @@ export class AdoptionService {
       empty.has(node) ? [{ index, nodeId: empty.get(node)! }] : [],
     );
     const away = plan.latest ? plan.missing.flatMap(({ node }) => (empty.has(node) ? [] : [node])) : [];
+    const parked: Adoption['parked'] = [];
+    for (const slice of plan.latest ? parkedSlicesIn(plan.latest, recorded) : []) {
+      const node = await this.database.unrestricted.node.findUnique({
+        where: { name: slice.nodeName },
+        select: { id: true },
+      });
+      if (node) parked.push({ ...slice, nodeId: node.id });
+      else away.push(slice.nodeName);
+    }
     if (away.length > 0 && !request.partial) {
       throw new DrvsError(
         'NodeUnreachable',
@@ -76,7 +87,7 @@ export class AdoptionService {
       ({ nodeId, sliceIndex }) =>
         !kept.some((slice) => slice.nodeId === nodeId && slice.index === sliceIndex),
     );
-    const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped, leftovers };
+    const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped, parked, leftovers };
     const warnings = await this.database
       .system((tx) => this.#write(tx, actor, adoption))
       .catch((error: unknown) => {
@@ -204,7 +215,7 @@ export class AdoptionService {
   /** A container whose certificate is no longer trusted is stopped, so that reconciliation starts it with a new one. */
   async #pushSpecs(drvm: SpecifiedDrvm): Promise<string[]> {
     const warnings: string[] = [];
-    for (const { nodeId, node, index, certificate } of drvm.slices) {
+    for (const { nodeId, node, index, certificate } of drvm.slices.filter(isPresent)) {
       try {
         const agent = await this.links.reach(nodeId, node.name);
         if (certificate === null) await agent.call('drvm.stop', { drvmId: drvm.id }, AGENT_CALL);

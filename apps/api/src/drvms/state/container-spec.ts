@@ -13,6 +13,7 @@ import {
   MAX_ACCOUNTS,
   MIN_SLICE_MEMORY_MIB,
   type NetworkGrants,
+  type ParkedSlice,
   type ResourceAmounts,
   type SliceLoans,
   StorageVersion,
@@ -159,7 +160,8 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       guaranteed: guaranteedOf(own),
       ceiling: ceilingOf(own),
       exclusive: own.exclusive,
-      deviceKeys: drvm.devices.flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? [device.key] : [])),
+      deviceKeys: deviceKeysOn(drvm, own.nodeId),
+      ...parkedSlicesOf(drvm, index),
       ...((drvm.isPrivate || drvm.shares.length > 0) && { shares: drvm.shares.map(recordedShareOf) }),
     },
     devices: drvm.devices
@@ -213,6 +215,28 @@ function networkOf(drvm: SpecifiedDrvm, nodeId: string): NetworkGrants {
   };
 }
 
+const deviceKeysOn = ({ devices }: SpecifiedDrvm, nodeId: string): string[] =>
+  devices.flatMap((given) => (given.nodeId === nodeId ? given.device.key : []));
+
+const isParked = ({ leaving, host, parking }: SpecifiedDrvm['slices'][number]): boolean =>
+  parking === 'empty' && (leaving || host === null);
+
+/** These slices are missing from the peers, so an adoption would not find them. */
+function parkedSlicesOf(drvm: SpecifiedDrvm, ownIndex: number): { parked?: ParkedSlice[] } {
+  const parked = drvm.slices
+    .filter(
+      (slice) => slice.index !== ownIndex && (isParked(slice) || (!slice.leaving && isEvicted(drvm, slice))),
+    )
+    .map((slice) => ({
+      index: slice.index,
+      nodeName: slice.node.name,
+      guaranteed: guaranteedOf(slice),
+      ceiling: ceilingOf(slice),
+      deviceKeys: deviceKeysOn(drvm, slice.nodeId),
+    }));
+  return parked.length === 0 ? {} : { parked };
+}
+
 function drainedSlicesOf({ dvos, departures, slices, devices }: SpecifiedDrvm): Pick<LinuxSpec, 'drained'> {
   if (!capabilitiesOf(dvos).slurmJobs) return {};
   const drained = departures.map(({ node, toNode, ceiling, deviceKeys }) => {
@@ -220,9 +244,7 @@ function drainedSlicesOf({ dvos, departures, slices, devices }: SpecifiedDrvm): 
     const gpus = deviceKeys.filter((key) => key.startsWith(CDI_PREFIX)).length;
     return { node: node.name, nowOn: toNode.name, cpuMilli, memoryMiB, gpus };
   });
-  for (const slice of slices.filter(
-    ({ leaving, host, parking }) => parking === 'empty' && (leaving || host === null),
-  )) {
+  for (const slice of slices.filter(isParked)) {
     const { cpuMilli, memoryMiB } = ceilingOf(slice);
     const gpus = devices.filter(
       ({ nodeId, device }) => nodeId === slice.nodeId && device.key.startsWith(CDI_PREFIX),
