@@ -16,6 +16,7 @@ import { JobQueueModule } from './drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
 import { PeopleModule } from './drvms/people/people.module.js';
+import { ProjectsModule } from './drvms/people/projects.module.js';
 import { ProcessesModule } from './drvms/processes/processes.module.js';
 import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
 import { SharingModule } from './drvms/sharing/sharing.module.js';
@@ -120,6 +121,7 @@ export class AppModule {
         FilesModule,
         JobQueueModule,
         PeopleModule,
+        ProjectsModule,
         JobLoansModule,
         GuestsModule,
         RefreshModule,

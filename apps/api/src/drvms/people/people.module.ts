@@ -6,13 +6,11 @@ import { AccountsService } from './accounts.service.js';
 import { DiskPolicyService } from './disk-policy.service.js';
 import { JobPolicyService } from './job-policy.service.js';
 import { PeopleController } from './people.controller.js';
-import { ProjectsController } from './projects.controller.js';
-import { ProjectsService } from './projects.service.js';
 
 @Module({
   imports: [AgentsModule, DrvmStateModule, ProcessesModule],
-  controllers: [PeopleController, ProjectsController],
-  providers: [AccountsService, DiskPolicyService, JobPolicyService, ProjectsService],
-  exports: [AccountsService, DiskPolicyService, JobPolicyService, ProjectsService],
+  controllers: [PeopleController],
+  providers: [AccountsService, DiskPolicyService, JobPolicyService],
+  exports: [AccountsService, DiskPolicyService, JobPolicyService],
 })
 export class PeopleModule {}

@@ -23,6 +23,7 @@ import { LeasesModule } from '../../drvms/leases/leases.module.js';
 import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { PeopleModule } from '../../drvms/people/people.module.js';
+import { ProjectsModule } from '../../drvms/people/projects.module.js';
 import { ProcessesModule } from '../../drvms/processes/processes.module.js';
 import { QuarantineModule } from '../../drvms/quarantine/quarantine.module.js';
 import { ReconfigureModule } from '../../drvms/resize/reconfigure.module.js';
@@ -100,6 +101,7 @@ const MAX_COMPILED_FIELDS = 300;
     RunsModule,
     JobQueueModule,
     PeopleModule,
+    ProjectsModule,
     JobLoansModule,
     GuestsModule,
     RefreshModule,
