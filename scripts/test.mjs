@@ -8,6 +8,7 @@
 //   ./drvs test --lab --status     the record: what passed, failed, or is missing or stale
 //   --since COMMIT                 in the lab, a pass at this commit or a later one is current
 //   ./drvs test [--lab] -- PATH…   only these test files (nothing else is checked)
+//   ./drvs test --changed          the files of `--all`, or of `--lab`, that the changes since HEAD or `--since` can affect
 //   -t PATTERN                     only the tests whose names match; also after the paths
 //   --no-check                     without types, lint and the rest of scripts/check.mjs
 //   --json FILE                    Jest's results, too
@@ -17,6 +18,7 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { affectedTests, changedFiles } from '../test/runner/affected.mjs';
 import { isLabOnly, isResized, LAB_PARTS, partsOf, runsInLab } from '../test/runner/lab.mjs';
 import { LabRecord } from '../test/runner/lab-record.mjs';
 import { labStatus } from '../test/runner/lab-status.mjs';
@@ -50,6 +52,7 @@ try {
     options: {
       all: { type: 'boolean', default: false },
       lab: { type: 'boolean', default: false },
+      changed: { type: 'boolean', default: false },
       status: { type: 'boolean', default: false },
       since: { type: 'string' },
       testNamePattern: { type: 'string', short: 't' },
@@ -72,15 +75,15 @@ if (parts.some((part) => !Object.hasOwn(LAB_PARTS, part)) || (parts.length > 0 &
   process.exit(2);
 }
 const record = new LabRecord(root);
-if (!options.lab && (options.status || options.since !== undefined)) {
-  console.error('error: --status and --since are about the lab; add --lab');
+if (!options.lab && (options.status || (options.since !== undefined && !options.changed))) {
+  console.error('error: --status needs --lab, and --since needs --lab or --changed');
   process.exit(2);
 }
 if (options.since !== undefined && !record.hasCommit(options.since)) {
   console.error(`error: this checkout has no commit ${options.since}; see git log`);
   process.exit(2);
 }
-const mode = options.lab ? 'lab' : options.all || paths.length > 0 ? 'all' : 'quick';
+const mode = options.lab ? 'lab' : options.all || options.changed || paths.length > 0 ? 'all' : 'quick';
 const isQuickRun = mode === 'quick';
 const nameFilter = options.testNamePattern;
 process.env.TEST_LAB = options.lab ? '1' : '';
@@ -249,10 +252,17 @@ const SELECTIONS = {
       .flat()
       .filter((file) => !(file in commits) || record.statusOf(file, options.since).state !== 'passed'),
 };
-const selected = paths.length > 0 ? [] : SELECTIONS[mode]();
+const affected = options.changed && affectedTests(root, changedFiles(root, options.since ?? 'HEAD'));
+const selected = (paths.length > 0 ? [] : SELECTIONS[mode]()).filter(
+  (file) => !affected || affected.includes(file),
+);
 const files = selected.filter((file) => file !== SIMULATOR);
 if (paths.length === 0 && selected.length === 0) {
-  console.log('Each of these files has a current pass. To repeat one, run `./drvs test --lab -- FILE`.');
+  console.log(
+    affected
+      ? 'No test is left that these changes can affect. `--since COMMIT` includes committed changes.'
+      : 'Each of these files has a current pass. To repeat one, run `./drvs test --lab -- FILE`.',
+  );
   console.log('0 passed, 0 failed');
   process.exit(0);
 }
@@ -309,7 +319,8 @@ try {
       all.push(...(counts.results?.testResults ?? []));
     }
     if (paths.length === 0) printSlowest(all);
-    if (paths.length === 0 && mode === 'all' && !nameFilter && !interrupted) await recordDurations(all);
+    if (paths.length === 0 && mode === 'all' && !nameFilter && !affected && !interrupted)
+      await recordDurations(all);
     for (const failure of failures) console.log(`FAILED ${failure}`);
     const ran = new Set(all.map(({ name }) => relative(root, name)));
     for (const file of files.filter((file) => !interrupted && !ran.has(file))) {
