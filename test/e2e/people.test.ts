@@ -1,13 +1,15 @@
-import { beforeAll, describe } from '@jest/globals';
+// Each group has a new DRVM, so that it also runs alone: `./drvs test -- test/e2e/people.test.ts -t 'its disks'`.
+import { afterAll, beforeAll, describe } from '@jest/globals';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { addPerson, rest, SLOW_MS, setUpSite } from './interactive/site.js';
+import { addPerson, rest, SLOW_MS, setUpSite, stack } from './interactive/site.js';
 import { accountTests, conversionTests } from './people/accounts.js';
 import { applicationJobTests } from './people/application-jobs.js';
 import { containerTests } from './people/containers.js';
 import { diskTests } from './people/disks.js';
-import { convertedFileTests, fileTests, refusedConversionTests } from './people/files.js';
+import { fileTests, protectedFolderTests, refusedConversionTests } from './people/files.js';
 import { guardTests } from './people/guards.js';
 import { retirementTests } from './people/identity-changes.js';
+import { drvs, sh } from './people/lab.js';
 import { limitTests } from './people/limits.js';
 import { lockTests } from './people/locks.js';
 import { policyTests } from './people/policy.js';
@@ -15,6 +17,24 @@ import { privacyTests } from './people/privacy.js';
 import { queueTests } from './people/queue.js';
 import { reachTests } from './people/reach.js';
 import { siteAccountTests } from './people/site-accounts.js';
+
+/** @param accounts `shared`, `personal` or `site` */
+function describeLab(title, accounts, ...groups) {
+  describe(title, () => {
+    beforeAll(async () => {
+      await drvs(
+        `drvm create lab --tenant fisica --owner carla --dvos linux --accounts ${accounts} --cpu 4 --memory 1600Mi --disk 2Gi --nodes node1,node2`,
+      );
+      for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
+      // The first use creates a personal account.
+      if (accounts === 'personal') for (const name of ['ana', 'beto', 'carla']) await sh(name, 'true');
+    }, SLOW_MS);
+    afterAll(async () => {
+      if ((await stack.rest('GET', 'drvms/lab')).status !== 404) await drvs('drvm delete lab --yes');
+    }, SLOW_MS);
+    for (const tests of groups) tests();
+  });
+}
 
 describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
   describeWith(
@@ -24,30 +44,20 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     'busybox',
     'squashfs',
   )('with personal accounts', () => {
-    setUpSite(
-      'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 4 --memory 1600Mi --disk 2Gi --nodes node1,node2',
-    );
-    beforeAll(async () => {
-      await addPerson('carla');
-      await rest('PUT', 'drvms/lab/owner', { owner: 'carla' });
-      for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
-    }, SLOW_MS);
-    describe('a refused conversion', refusedConversionTests);
-    describe('its conversion', conversionTests);
-    describe('the converted /home', convertedFileTests);
-    describe('its guards', guardTests);
-    describe('privacy', privacyTests);
-    describe('a move with a file lock', lockTests);
-    describe('its jobs', queueTests);
-    describe('its queue', policyTests);
-    describe('reaching a job', reachTests);
-    describe('an application as a job', applicationJobTests);
-    describe('its disks', diskTests);
-    describe('apptainer', containerTests);
-    describe('beto logs in, saves a file and finishes a job', limitTests);
-    describe('its files', fileTests);
-    describe('an account', accountTests);
-    describe('a retired account', retirementTests);
-    describe('and then with the site’s accounts', siteAccountTests);
+    setUpSite(null);
+    beforeAll(() => addPerson('carla'), SLOW_MS);
+    describeLab('its conversion', 'shared', refusedConversionTests, conversionTests, protectedFolderTests);
+    describeLab('its guards', 'personal', guardTests);
+    describeLab('privacy', 'personal', privacyTests);
+    describeLab('a move with a file lock', 'personal', lockTests);
+    describeLab('its queue', 'personal', queueTests, policyTests);
+    describeLab('reaching a job', 'personal', reachTests);
+    describeLab('an application as a job', 'personal', applicationJobTests);
+    describeLab('its disks', 'personal', diskTests);
+    describeLab('apptainer', 'personal', containerTests);
+    describeLab('beto logs in, saves a file and finishes a job', 'personal', limitTests);
+    describeLab('its files', 'personal', fileTests);
+    describeLab('an account', 'personal', accountTests, retirementTests);
+    describeLab('or with the site’s accounts', 'site', siteAccountTests);
   });
 });

@@ -107,7 +107,7 @@ export function setUpSite(create = ANAS_LAB, start = () => startLinuxStack(2, { 
     for (const node of ['node1', 'node2']) await stack.json('node', 'inventory', node, 'set', 'cpu.ratio=12');
     await addPerson('ana');
     await addPerson('beto', 'rsa');
-    await stack.json(...words(create));
+    if (create) await stack.json(...words(create));
   }, SLOW_MS);
   afterAll(async () => {
     for (const child of children) process.kill(-child.pid);

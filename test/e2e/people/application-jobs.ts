@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
+import { afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { labTest } from '../../support/lab.js';
 import { enter } from '../interactive/applications.js';
 import { rest, run, SLOW_MS, stack } from '../interactive/site.js';
@@ -35,7 +35,6 @@ export function applicationJobTests() {
     await stop('jupyterlab');
     await rest('DELETE', 'settings/site.applications');
   }, SLOW_MS);
-  afterAll(() => sh('ana', 'rm .local/bin/{jupyter-lab,board}'), SLOW_MS);
 
   test('waits for its turn, runs within its request, moves, and ends with its job', async () => {
     const blocker = await submit('beto', '-N 2 --exclusive --mem=50', gate('application'));

@@ -112,7 +112,7 @@ export function refusedConversionTests() {
 }
 
 /** After it. */
-export function convertedFileTests() {
+export function protectedFolderTests() {
   test('lets only a manager remove a write-protected folder of the shared account', async () => {
     // The conversion of a DRVM without an owner leaves such folders.
     const script =

@@ -1,9 +1,9 @@
 // One case for each guard between two members. Each expects that guard's own message, so another refusal cannot stand in for it.
 import { once } from 'node:events';
-import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { beforeAll, expect, jest, test } from '@jest/globals';
 import { WebSocket } from 'ws';
 import { attempt, rest, SLOW_MS, stack, tokens } from '../interactive/site.js';
-import { ended, eventuallyPrints, gate, refusalOf, sh, start, submit, taskOf, untilJob } from './lab.js';
+import { eventuallyPrints, gate, refusalOf, sh, start, submit, taskOf, untilJob } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -19,17 +19,11 @@ export function guardTests() {
     const serve = 'echo secret >guarded; exec python3 -m http.server 8001 2>/dev/null';
     ids.task = (await start('ana', serve, { node: 'node1', requestKey: 'server' })).pid;
     ids.run = (await stack.list('drvms/lab/runs')).find(({ pid }) => pid === ids.task).number;
-    ({ console: ids.console, pid: ids.shell } = await rest('POST', 'drvms/lab/consoles', {}, 'ana'));
+    ids.console = (await rest('POST', 'drvms/lab/consoles', {}, 'ana')).console;
     ids.job = await submit('ana', '--mem=100', gate('never'));
     await untilJob(ids.job, { state: 'RUNNING' });
     ids.jobTask = (await taskOf(ids.job)).pid;
     await eventuallyPrints('ana', filled('curl -sS task-{task}:8001/guarded'), /^secret/);
-  });
-  afterAll(async () => {
-    await rest('POST', `drvms/lab/jobs/${ids.job}/control`, { action: 'cancel' }, 'ana');
-    await rest('POST', `drvms/lab/processes/${ids.task}/kill`, { signal: 'KILL' }, 'ana');
-    await rest('DELETE', `drvms/lab/consoles/${ids.console}`, undefined, 'ana');
-    await Promise.all([ids.task, ids.shell, ids.jobTask].map(ended));
   });
 
   test('beto’s list has no console of ana', async () => {

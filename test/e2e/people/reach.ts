@@ -1,10 +1,10 @@
 // Reaching a job by the node name that squeue prints, with OpenSSH's client and from other tasks.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { beforeAll, expect, test } from '@jest/globals';
 import { freePort } from '../../support/ports.js';
-import { attempt, begin, folder, rest, run, SLOW_MS, stack } from '../interactive/site.js';
-import { eventuallyPrints, move, outputOf, sh, submit, taskOf, until, untilJob, untilOutput } from './lab.js';
+import { attempt, begin, folder, rest, run, SLOW_MS } from '../interactive/site.js';
+import { eventuallyPrints, move, outputOf, sh, submit, taskOf, untilJob, untilOutput } from './lab.js';
 
 /** Serves the job's own /tmp, whose file `name` says which job it is. */
 const serve = (name, port) =>
@@ -34,14 +34,6 @@ export function reachTests() {
       );
     older = await startServer('ana', 'older', 8123);
     betos = await startServer('beto', 'betos', 8123);
-  }, SLOW_MS);
-
-  afterAll(async () => {
-    for (const user of ['ana', 'beto']) await sh(user, 'scancel --me');
-    await until(
-      'the queue is empty',
-      async () => (await stack.list('drvms/lab/jobs?phase=active')).length === 0,
-    );
   }, SLOW_MS);
 
   test(

@@ -46,11 +46,6 @@ export function siteAccountTests() {
     onHost(`chmod 755 .; groupadd -K GID_MIN=70000 -K GID_MAX=80000 ${GROUP}
       for name in ${ANA} ${BETO}; do useradd -G ${GROUP},disk -d $PWD/$name $name; install -d -m 700 -o $name -g $name $name; done
       echo thesis >${ANA}/draft; chown ${ANA}: ${ANA}/draft; echo table >${ANA}/of-group; chown ${BETO}:${GROUP} ${ANA}/of-group; chmod 640 ${ANA}/*`);
-    await drvs('drvm delete lab --yes');
-    await drvs(
-      'drvm create lab --accounts site --tenant fisica --owner carla --cpu 4 --memory 1600Mi --disk 2Gi --nodes node1,node2',
-    );
-    for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
     await drvs(`user set ana --site-account ${ANA}`);
     await drvs(`user set beto --site-account ${BETO}`);
   });
