@@ -6,7 +6,7 @@ import { afterAll, expect } from '@jest/globals';
 import { testWith } from '../support/requirements.js';
 import { compile, NATIVE, SANITIZERS } from './compile.js';
 
-const RUNS = process.env.FUZZ_RUNS ?? 500_000;
+const RUNS = Number(process.env.FUZZ_RUNS ?? 500_000);
 const folder = mkdtempSync(join(tmpdir(), 'drvs-fuzzer-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -62,19 +62,21 @@ function expectNoFinding(name: string, parts: string, seeds: Buffer[], ...flags:
   compile('clang', [
     ...[...SANITIZERS, '-fsanitize=fuzzer', '-I', NATIVE, '-o', join(folder, name), ...flags],
     join(import.meta.dirname, `${name}-fuzzer.c`),
-    ...parts.split(' ').map((part) => join(NATIVE, `${part}.c`)),
+    ...(parts.match(/\S+/g) ?? []).map((part) => join(NATIVE, `${part}.c`)),
   ]);
   const corpus = join(folder, `${name}-corpus`);
   mkdirSync(corpus);
   for (const [index, seed] of seeds.entries()) writeFileSync(join(corpus, `${index}`), seed);
-  const options = [`-runs=${RUNS}`, `-seed=${process.env.PROPERTY_SEED ?? 1}`, '-max_len=1024'];
+  // Each terminal takes 768 KiB, which is slow under a sanitizer.
+  const runs = name === 'terminals' ? Math.ceil(RUNS / 10) : RUNS;
+  const options = [`-runs=${runs}`, `-seed=${process.env.PROPERTY_SEED ?? 1}`, '-max_len=1024'];
   const { status, stderr } = spawnSync(join(folder, name), [...options, corpus], {
     cwd: folder,
     encoding: 'utf8',
   });
   expect({ status, report: stderr.replace(/^(#\d+\t|INFO:|\tNEW_FUNC|").*\n/gm, '') }).toEqual({
     status: 0,
-    report: expect.stringContaining(`Done ${RUNS} runs`),
+    report: expect.stringContaining(`Done ${runs} runs`),
   });
 }
 
@@ -93,5 +95,19 @@ testWith('libfuzzer')(
 testWith('libfuzzer')(
   "no request to srun's MPI server causes a memory error or undefined behaviour",
   () => expectNoFinding('mpi', 'buffer loop mpi-pmi mpi-pmix system', [PMIX_SESSION, PMI_SESSION]),
+  600_000,
+);
+
+/** An entry of terminals.img with one character of input and two of output. */
+const TERMINAL = Buffer.concat([Buffer.from(new Uint32Array([0, 0, 1, 2]).buffer), Buffer.from('a\0ok')]);
+
+testWith('libfuzzer').each([
+  ['inodes', '', '\x032 d ./a\x003 f ./a/b\x004 l ./c\x00a/b\x00'],
+  ['file-calls', '', 'user.a%20b%0'],
+  ['terminals', 'host/stopped-task host/remote-call host/waits host/injection host/identity-table', TERMINAL],
+  ['proc-stat', 'identity/loader identity/table', '7 (a) b) S 1 7 7 0 -1 0 0 0 0 0 1 2 3 4 20 0 1 0 5 6'],
+])(
+  'no input of the parser in %s.c causes a memory error or undefined behaviour',
+  (name, parts, seed) => expectNoFinding(name, parts, [Buffer.from(seed)]),
   600_000,
 );

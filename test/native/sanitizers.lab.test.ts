@@ -1,12 +1,12 @@
 // The tests of init and `on`, with a build under AddressSanitizer and UndefinedBehaviorSanitizer.
-import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { InitTask } from '../conformance/init-task.js';
 import { isInstalled } from '../support/installed-programs.js';
 import { testWith } from '../support/requirements.js';
-import { compile, NATIVE, SANITIZERS } from './compile.js';
+import { compile, NATIVE, SANITIZERS, writeSanitizerSettings } from './compile.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'drvs-sanitized-'));
 const { programs } = InitTask;
@@ -15,12 +15,7 @@ beforeAll(async () => {
   if (!isInstalled('cc')) return;
   const bin = join(folder, 'bin');
   cpSync(await programs(), bin, { recursive: true, verbatimSymlinks: true });
-  // Tasks get no variables from here. Init keeps its memory until it ends, and as pid 1 it must have no signal handlers.
-  const options = `log_path=${folder}/report:detect_leaks=0:handle_segv=0:handle_sigbus=0:handle_sigfpe=0`;
-  const settings = ['asan', 'ubsan'].map(
-    (name) => `const char *__${name}_default_options(void) { return "${options}"; }`,
-  );
-  writeFileSync(join(folder, 'settings.c'), settings.join('\n'));
+  writeSanitizerSettings(folder);
   const sources = globSync(`${NATIVE}/*.c`).filter((path) => !path.endsWith('df-preload.c'));
   compile('cc', [
     ...SANITIZERS,
