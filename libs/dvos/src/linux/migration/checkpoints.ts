@@ -8,6 +8,7 @@ import { leastLoaded, type NodeLoad } from '../../supervisor/primary/placement.j
 import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
 import type { Freeze } from './freeze.js';
+import { Restoration } from './restoration.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 import type { Turns } from './turns.js';
 
@@ -226,36 +227,48 @@ export class Checkpoints {
 
   async #resume(task: Task, { index, name }: NodeLoad): Promise<void> {
     const { deps } = this;
-    const { record, command } = task;
-    const [lost, last, schedule] = [record.lost!, record.checkpoints!.last!, this.#scheduleOf(task)];
+    const { restart, checkpoints } = task.record;
+    const last = checkpoints!.last!;
     task.startAgainOn({ index, name });
-    using attempt = new Attempt(deps, task);
-    const refusesChanges = !record.restart && !record.checkpoints!.isReleased;
+    using restoration = new Restoration(deps, [task]);
+    const checkpoint = { stored: last.id, refusesChanges: !restart && !checkpoints!.isReleased };
     let wasTried = false;
     try {
       await deps.table.save(task);
       await deps.freeze.outside(async () => {
-        await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
-        wasTried = true;
-        await attempt.load(index, { stored: last.id, refusesChanges });
-        await attempt.call(index, 'migration.release', {});
+        await restoration.hold({
+          checkpointOf: () => checkpoint,
+          // Failures count toward giving up the checkpoint, which a slow pool must not cause.
+          awaitsStalls: true,
+          onFailure({ failure }, step) {
+            wasTried = step === 'restore';
+            throw failure;
+          },
+        });
+        await restoration.release({
+          onRunning: () => this.#resumed(task, last.at),
+          onFailure: (_, error) => this.#resumeFailed(task, error, true),
+        });
       }, task);
-      await attempt.connect();
-      attempt.requireCurrent();
     } catch (error) {
-      if (!attempt.isObsolete) this.#resumeFailed(task, DrvsError.from(error), wasTried);
-      return attempt.discard(index, true);
+      if (!restoration.isObsolete) this.#resumeFailed(task, DrvsError.from(error), wasTried);
+      await restoration.discard();
     }
+  }
+
+  #resumed(task: Task, checkpointAt: number): void {
+    const { deps } = this;
+    const { record, command } = task;
+    const lost = record.lost!;
     task.state = 'running';
     record.lost = undefined;
     record.checkpoints!.isReleased = undefined;
-    schedule.dueAt = Date.now() + record.checkpoints!.everySeconds * 1_000;
+    this.#scheduleOf(task).dueAt = Date.now() + record.checkpoints!.everySeconds * 1_000;
     task.changes.notify();
     deps.table.saveLater(task);
     void deps.nodes.route();
-    const text = `${command} resumed on ${name} from its checkpoint of ${new Date(last.at).toISOString()}: ${lost}`;
+    const text = `${command} resumed on ${record.node} from its checkpoint of ${new Date(checkpointAt).toISOString()}: ${lost}`;
     deps.announce('process.restarted', task, text, { command, lost });
-    await attempt.discard(index, false);
   }
 
   #resumeFailed(task: Task, error: DrvsError, wasTried: boolean): void {

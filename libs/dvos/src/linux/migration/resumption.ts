@@ -1,31 +1,25 @@
 /**
- * Restores suspended tasks: reserve ─▶ restore and hold ─▶ forget the checkpoints ─▶ release, each step for all before the next.
+ * Resumes the tasks of a suspended DRVM (restoration.ts). Their checkpoints are forgotten before any of them runs.
  *
  * A task that no node can restore is postponed, so that it keeps nobody out of the DRVM. It keeps its checkpoint, shows as waiting
  * with the reason, and is tried again until it runs or is killed.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
-import { unlessAborted } from '@drvs/drvmm-core/async';
+import type { DrvsError } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { RESUME_RETRY_MS } from '../../driver/suspension.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { Attempt, type AttemptDeps } from './attempt.js';
+import type { AttemptDeps } from './attempt.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { Freeze } from './freeze.js';
-import { about, forEach } from './several-tasks.js';
+import { Restoration, type Restore } from './restoration.js';
+import { about } from './several-tasks.js';
 
 /** The pause between attempts at postponed tasks doubles up to this. */
 const MAX_RETRY_MS = 300_000;
 /** These say nothing about the task, so all tasks wait for the next attempt together. */
 const TRANSIENT: readonly DrvsError['code'][] = ['NodeUnreachable', 'OperationUnderWay', 'Cancelled'];
-
-interface Work {
-  readonly task: Task;
-  attempt: Attempt;
-  failure?: DrvsError;
-}
 
 export type ResumptionDeps = Parts<
   'table' | 'nodes' | 'launcher' | 'spec' | 'emit' | 'track' | 'acceptsWork' | 'isStorageOnly'
@@ -50,29 +44,47 @@ export class Resumption {
   async restore(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
     const { deps } = this;
     const beganMs = performance.now();
-    using attempts = new DisposableStack();
-    const all = tasks.map((task): Work => {
-      task.state = 'starting';
-      return { task, attempt: attempts.use(new Attempt(deps, task)) };
-    });
-    const healthy = (): Work[] => all.filter(({ failure }) => failure === undefined);
+    for (const task of tasks) task.state = 'starting';
+    using restoration = new Restoration(deps, tasks);
     try {
-      for (const each of all) await noteFailure(each, this.#reserve(each, attempts), signal);
-      await forEach(healthy(), (each) => noteFailure(each, load(each), signal));
-      for (const { attempt } of all) attempt.requireCurrent();
+      await restoration.hold({
+        signal,
+        checkpointOf: ({ record, isPostponed }) => ({
+          stored: record.suspended?.id ?? '',
+          isLate: isPostponed,
+        }),
+        // On its own node if that takes it, else where most memory is free.
+        nodesFor: ({ index: own }) =>
+          deps.nodes
+            .usable()
+            .sort((a, b) => Number(b.index === own) - Number(a.index === own) || b.freeBytes - a.freeBytes),
+        onFailure({ task, attempt, failure }) {
+          if (signal.aborted || attempt.isObsolete || TRANSIENT.includes(failure.code))
+            throw about(task, failure);
+        },
+      });
+      restoration.requireCurrent();
       this.requireWanted();
     } catch (error) {
-      await this.#putBack(all);
+      await this.#putBack(restoration, restoration.all);
       throw error;
     }
-    const [restored, failed] = [healthy(), all.filter(({ failure }) => failure)];
+    const restored = restoration.held;
     for (const { task } of restored) task.record.suspended = undefined;
-    const settled = this.#settle(failed);
+    const settled = this.#settle(restoration);
     const forgotten = Promise.all([settled, ...restored.map(({ task }) => deps.table.save(task))]).then(() =>
       deps.nodes.route(),
     );
     await Promise.allSettled([forgotten]);
-    await forEach(restored, (each) => this.#release(each, forgotten));
+    await restoration.release({
+      committed: forgotten,
+      onRunning(task) {
+        task.state = 'running';
+        task.changes.notify();
+        if (task.streams.inputOffset !== null) deps.launcher.feed(task, task.streams.inputOffset);
+      },
+      onFailure: (task, { message }) => deps.tasks.lose(task, notResumed(message)),
+    });
     deps.checkpoints.collectGarbage();
     if (restored.length === 0) return;
     const data = { processes: restored.length, totalMs: Math.round(performance.now() - beganMs) };
@@ -96,13 +108,14 @@ export class Resumption {
     }
   }
 
-  async #putBack(all: readonly Work[]): Promise<void> {
-    for (const { task } of all) this.deps.tasks.lose(task, 'suspended');
-    await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
+  async #putBack(restoration: Restoration, restores: readonly Restore[]): Promise<void> {
+    for (const { task } of restores) this.deps.tasks.lose(task, 'suspended');
+    await restoration.discard(restores);
   }
 
-  /** Postpones them, durably, before any other task runs. A task whose checkpoint is damaged is given up, unless that would restart a job. */
-  async #settle(failed: readonly Work[]): Promise<void> {
+  /** Postpones the tasks that have failed, durably, before any other task runs. A task whose checkpoint is damaged is given up, unless that would restart a job. */
+  async #settle(restoration: Restoration): Promise<void> {
+    const failed = restoration.all.filter(({ failure }) => failure);
     const damaged = failed.filter(
       ({ task, failure }) => failure!.code === 'StorageDamaged' && !task.record.reservation,
     );
@@ -112,57 +125,14 @@ export class Resumption {
       if (!task.isPostponed) this.emit('system.resume-failed', text.trim());
       task.record.suspended!.postponed = failure!.message;
     }
-    await Promise.all([this.#putBack(failed), ...failed.map(({ task }) => this.deps.table.save(task))]);
+    await Promise.all([
+      this.#putBack(restoration, failed),
+      ...failed.map(({ task }) => this.deps.table.save(task)),
+    ]);
     for (const { task, failure } of damaged.filter(({ task }) => task.state !== 'ended')) {
       this.loss = about(task, failure).message;
       await this.discard(this.loss, [task]);
     }
-  }
-
-  /** On its own node if that takes it, else where most memory is free. */
-  async #reserve(work: Work, attempts: DisposableStack): Promise<void> {
-    const { task } = work;
-    const { record, index: own } = task;
-    const ownName = record.node;
-    const nodes = this.deps.nodes
-      .usable()
-      .sort((a, b) => Number(b.index === own) - Number(a.index === own) || b.freeBytes - a.freeBytes);
-    let refusal: unknown;
-    for (const { index, name } of nodes) {
-      const { attempt } = work;
-      Object.assign(record, { index, node: name });
-      try {
-        await attempt.call(index, 'checkpoint.reserve', {
-          task: attempt.identity,
-          stored: record.suspended!.id,
-        });
-        return;
-      } catch (error) {
-        refusal ??= error;
-        if (attempt.isObsolete || DrvsError.from(error).code === 'StorageDamaged') throw error;
-        await attempt.discard(index, true);
-        work.attempt = attempts.use(new Attempt(this.deps, task));
-      }
-    }
-    Object.assign(record, { index: own, node: ownName });
-    throw refusal ?? this.deps.peers.unreachable(own);
-  }
-
-  async #release({ task, attempt }: Work, forgotten: Promise<void>): Promise<void> {
-    const { tasks, launcher } = this.deps;
-    try {
-      await forgotten;
-      await attempt.call(task.index, 'migration.release', {});
-      await attempt.connect();
-      attempt.requireCurrent();
-    } catch (error) {
-      if (!attempt.isObsolete) tasks.lose(task, notResumed(DrvsError.from(error).message));
-      return attempt.discard(task.index, true);
-    }
-    task.state = 'running';
-    task.changes.notify();
-    if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
-    await attempt.discard(task.index, false);
   }
 
   /** The tasks are lost, as with their nodes. A restore of the files also ends those that would start again. */
@@ -189,19 +159,3 @@ export class Resumption {
 }
 
 const notResumed = (reason: string): string => `node lost: the DRVM could not be resumed: ${reason}`;
-
-function load({ task, attempt }: Work): Promise<unknown> {
-  const params = { stored: task.record.suspended?.id ?? '', isLate: task.isPostponed };
-  return attempt.watch([task.index], attempt.load(task.index, params));
-}
-
-/** @throws DrvsError unless the failure is the task's own */
-async function noteFailure(work: Work, step: Promise<unknown>, signal: AbortSignal): Promise<void> {
-  try {
-    await unlessAborted(step, signal);
-  } catch (error) {
-    work.failure = DrvsError.from(error);
-    if (signal.aborted || work.attempt.isObsolete || TRANSIENT.includes(work.failure.code))
-      throw about(work.task, error);
-  }
-}

@@ -2,7 +2,7 @@
  * Saves the tasks of one job to the pool, and later continues them, all or none (docs/internals/jobs.md).
  *
  *     save     record the intent ─▶ freeze and try a restore ─▶ store ─▶ commit the checkpoints ─▶ end the frozen tasks
- *     resume   record the nodes ─▶ reserve ─▶ restore and hold ─▶ withdraw the checkpoints ─▶ release
+ *     resume   record the nodes ─▶ restore and hold (restoration.ts) ─▶ withdraw the checkpoints ─▶ release
  *
  * While the checkpoints are committed, no copy of a task runs, and a slice that joins removes its copies. Before and after that,
  * each task is on record as moving to its own node, so a slice that joins lets its frozen or held copy run.
@@ -15,6 +15,7 @@ import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { Freeze } from './freeze.js';
+import { Restoration } from './restoration.js';
 import { failed, freezeAll, restoreIfRetired, revert, step, type Work } from './save-steps.js';
 import { about, forEach } from './several-tasks.js';
 
@@ -144,46 +145,45 @@ async function retire(each: Work): Promise<void> {
  * @throws DrvsError or ResumeRefusal, and then none has run and all keep their checkpoints
  */
 export async function resumeTasks(deps: SaveDeps, tasks: readonly Task[], record: SaveRecord): Promise<void> {
-  using attempts = new DisposableStack();
-  const all = tasks.map((task): Work => ({ task, attempt: attempts.use(new Attempt(deps, task)) }));
+  using restoration = new Restoration(deps, tasks);
   await deps.freeze.outside(async () => {
     try {
-      await restoreAll(deps, all, record);
+      await holdAndWithdraw(deps, restoration, record);
     } catch (error) {
-      await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
+      await restoration.discard();
       throw error;
     }
-    await forEach(all, (each) => release(deps, each));
+    for (const task of tasks) {
+      if (task.streams.inputOffset !== null) deps.launcher.feed(task, task.streams.inputOffset);
+    }
+    await restoration.release({
+      onRunning: (task) => deps.tasks.finishMove(task),
+      onFailure: (task, { message }) => deps.tasks.lose(task, `${CHECKPOINT_FAILED}: ${message}`),
+    });
   }, tasks[0]);
   deps.checkpoints.collectGarbage();
 }
 
-async function restoreAll(
+async function holdAndWithdraw(
   { table, nodes }: SaveDeps,
-  all: readonly Work[],
+  restoration: Restoration,
   record: SaveRecord,
 ): Promise<void> {
+  const { all } = restoration;
   const requireCurrent = (): void => {
     record.requireWanted();
-    for (const { attempt } of all) attempt.requireCurrent();
+    restoration.requireCurrent();
   };
   requireCurrent();
   const stored = Object.fromEntries(all.map(({ task }) => [task.pid, task.record.queued!.checkpoint!]));
   await Promise.all(all.map(({ task }) => table.save(task)));
-  await forEach(all, ({ task, attempt }) =>
-    attempt
-      .call(task.index, 'checkpoint.reserve', { task: attempt.identity, stored: stored[task.pid]! })
-      .catch((error: unknown) => {
-        throw new ResumeRefusal(task.record.node, about(task, error));
-      }),
-  );
-  await forEach(all, ({ task, attempt }) =>
-    attempt
-      .watch([task.index], attempt.load(task.index, { stored: stored[task.pid]! }))
-      .catch((error: unknown) => {
-        throw about(task, error);
-      }),
-  );
+  await restoration.hold({
+    checkpointOf: ({ pid }) => ({ stored: stored[pid]! }),
+    onFailure({ task, failure }, failedStep) {
+      const error = about(task, failure);
+      throw failedStep === 'reserve' ? new ResumeRefusal(task.record.node, error) : error;
+    },
+  });
   await nodes.route();
   requireCurrent();
   await record.commit(undefined);
@@ -197,19 +197,6 @@ async function restoreAll(
     task.state = 'migrating';
     markAsMoving(task);
   }
-}
-
-/** A node that is cut off releases its copy when it joins again. */
-async function release({ tasks, launcher }: SaveDeps, { task, attempt }: Work): Promise<void> {
-  if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
-  try {
-    await attempt.call(task.index, 'migration.release', {});
-    await attempt.connect();
-    tasks.finishMove(task);
-  } catch (error) {
-    if (!attempt.isObsolete) tasks.lose(task, `${CHECKPOINT_FAILED}: ${DrvsError.from(error).message}`);
-  }
-  await attempt.discard(task.index, false);
 }
 
 /** Before a new primary opens: makes a task's record agree with its job's, which may be ahead of it or behind it. */

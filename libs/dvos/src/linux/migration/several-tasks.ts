@@ -20,9 +20,13 @@ export function about({ pid, command, record }: Task, cause: unknown): DrvsError
 }
 
 /** A few at a time. After a failure no more begin, and it rejects when those under way have ended. */
-export async function forEach<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
+export async function forEach<T>(
+  items: readonly T[],
+  work: (item: T) => Promise<unknown>,
+  atOnce = TASKS_AT_ONCE,
+): Promise<void> {
   const rest = [...items];
-  const workers = Array.from({ length: TASKS_AT_ONCE }, async () => {
+  const workers = Array.from({ length: atOnce }, async () => {
     try {
       while (rest.length > 0) await work(rest.shift()!);
     } finally {
