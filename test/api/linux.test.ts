@@ -26,6 +26,8 @@ let tasks = [];
 let homeBytes = 0;
 /** What the job queue was asked to save or requeue. */
 let disturbed = [];
+/** Whether the queue finds room for every task. */
+let hasRoom = false;
 let duringMove: (() => Promise<void>) | undefined;
 
 beforeAll(async () => {
@@ -42,17 +44,18 @@ afterEach(async () => {
   tasks = [];
   duringMove = undefined;
   disturbed = [];
+  hasRoom = false;
   await cluster.empty('plan', 'operation', 'drvm', 'template', 'enrolmentToken', 'node', 'event');
 });
 
 const rest = (method, path, body, token = started.admin) => cluster.rest(token, method, path, body);
 
-/** A job queue whose other slices have no room. */
+/** A job queue whose other slices have no room, unless `hasRoom` is set. */
 const FULL_QUEUE = {
   'job.saved': () => tasks.flatMap(({ job, detail }) => (detail ? { job, state: 'held', detail } : [])),
   'job.planDrain'({ node, saves, targets, isForced }) {
     const here = tasks.filter((each) => each.node === node);
-    if (isForced)
+    if (isForced || hasRoom)
       return { moves: here.map(({ pid }) => ({ pid, to: targets.toSorted().at(-1) })), saves: [], waits: [] };
     tasks = tasks.filter(({ isEnding }) => !isEnding);
     const saved = here.filter(({ job }) => job && saves);
@@ -392,6 +395,26 @@ describe('a task that turns out to be pinned during a drain', () => {
       await succeeds(rest('POST', 'nodes/n1/drain'));
       expect(tasks.every(({ node }) => node === 'n2')).toBe(true);
       expect([await placesOf(), await memoryOf()]).toEqual([['n2*'], memoryMiB]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'is left alone by a plan that knows it, while the queue moves the others out of a slice too small to divide',
+    async () => {
+      await nodes('n1', 'n2');
+      await create({ nodes: ['n1', 'n2'], memoryMiB: 600 });
+      tasks = [task(1, 'n1'), task(2, 'n1', { pinned: 'it uses io_uring' })];
+      hasRoom = true;
+      expect((await rest('POST', 'nodes/n1/drain-preview', {})).drvms).toMatchObject([
+        { stays: true, to: ['n2'], tasks: [{ to: 'n2' }, { to: null }] },
+      ]);
+      const { error } = await ended(await apply({ kind: 'drain', node: 'n1' }));
+      expect(error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
+      expect([tasks.map(({ node }) => node), await placesOf()]).toEqual([
+        ['n2', 'n1'],
+        ['n1', 'n2*'],
+      ]);
     },
     TEST_MS,
   );

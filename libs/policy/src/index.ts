@@ -2,7 +2,6 @@ export { planBalance, planMending } from './balance/balance.js';
 export { type ConsolidateInput, planConsolidation } from './consolidate/consolidate.js';
 export { partForTasks } from './drain/divide-slice.js';
 export { planDrain } from './drain/drain.js';
-export { planProcessDrain } from './drain/drain-processes.js';
 export { planEvacuation } from './evacuate/evacuate.js';
 export {
   inPlacingOrder,

@@ -120,3 +120,18 @@ describe('balance', () => {
     });
   });
 });
+
+it('a balance of processes only leaves slices where they are', () => {
+  const snapshot = aCluster(
+    [aNode('a', { total: { cpuMilli: 1000, memoryMiB: 8192, diskGiB: 0, networkMbps: 0 } }), aNode('b')],
+    [
+      { drvm: 'x', node: 'a', guaranteed: 500, wants: [250, 250] },
+      { drvm: 'x', node: 'b', guaranteed: 500 },
+      { drvm: 'y', node: 'a', guaranteed: 500, wants: [500] },
+    ],
+  );
+  const { steps } = planBalance(inputFor(snapshot), { slices: false });
+  expect(steps.map((step) => step.action === 'migrate-process' && [step.pid, step.from, step.to])).toEqual([
+    [1, 'a', 'b'],
+  ]);
+});

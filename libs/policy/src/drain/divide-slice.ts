@@ -1,9 +1,12 @@
 import {
+  hasNativeTasks,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
+  RESOURCE_CLASSES,
   type ResourceAmounts,
   TASK_HEADROOM_MIB,
 } from '@drvs/contracts';
+import { type Ledger, read } from '../snapshot/ledger.js';
 
 const MIB = 1 << 20;
 /** A task is restored inside its slice, which takes this much besides its own memory. */
@@ -48,4 +51,30 @@ export function partForTasks(
     diskGiB: divide(whole.diskGiB, 0, 0, shareBy(cpuOf)),
     networkMbps: divide(whole.networkMbps, 1, 1, shareBy(cpuOf)),
   };
+}
+
+/**
+ * Splits the tasks that can move off a slice that a pinned task or a device keeps on its node.
+ * @returns the new slice with those tasks and their share, or null if there is nothing to divide or the slice is too small
+ */
+export function splitOffMovableTasks(ledger: Ledger, slice: number): number | null {
+  const stays = ledger.whyItStays(slice);
+  const isPinned = stays === 'pinned-task' || stays === 'pinned-process';
+  if (!isPinned || !hasNativeTasks(ledger.drvms[ledger.sliceDrvm[slice]]) || ledger.partsLeft <= 0)
+    return null;
+  const { processes } = ledger.snapshot;
+  const movable = ledger.processesIn[slice].filter((process) => !processes[process].isPinned);
+  if (movable.length === 0) return null;
+  const tasks = {
+    leaving: movable.map((process) => processes[process]),
+    staying: ledger.processesIn[slice].map((process) => processes[process]).filter((task) => task.isPinned),
+  };
+  const terms = { overheadMiB: ledger.capabilitiesOf(slice).memoryOverheadMiB, isNewSlice: true };
+  const share = partForTasks(read(ledger.sliceFloor, slice), tasks, terms);
+  if (share === null) return null;
+  return ledger.splitOff(
+    slice,
+    RESOURCE_CLASSES.map((name) => share[name]),
+    movable,
+  );
 }

@@ -5,7 +5,6 @@ import { planConsolidation } from '../consolidate/consolidate.js';
 import { planRestore } from '../restore/restore.js';
 import { aCluster, aNode, inputFor } from '../testing/cluster-builder.js';
 import { planDrain } from './drain.js';
-import { planProcessDrain } from './drain-processes.js';
 
 const MIB = 1 << 20;
 const linux = {
@@ -23,9 +22,9 @@ const clusterOf = (process, drvm, wants = [100]) =>
   );
 
 describe('a DRVM with a migration cost of its own', () => {
-  it.each([planDrain, planProcessDrain])('pauses for all of its memory (%#)', (plan) => {
+  it('pauses for all of its memory', () => {
     const pauseMs = (drvm, mib) =>
-      plan(inputFor(clusterOf({ imageBytes: mib * MIB }, drvm)), 'a').steps[1].pauseMs;
+      planDrain(inputFor(clusterOf({ imageBytes: mib * MIB }, drvm)), 'a').steps[1].pauseMs;
     expect([pauseMs(linux, 64), pauseMs(linux, 1024)]).toEqual([756, 4596]);
     expect(pauseMs({}, 1024)).toBe(pauseMs({}, 64));
   });
@@ -73,12 +72,9 @@ describe('a drain with a pinned task', () => {
     expect(plan.rejected).toMatchObject([{ what: 'lab@a', reason: expect.stringContaining('pid 1 (train') }]);
   });
 
-  it('moves them into another slice when its own is too small to divide, and names those without room', () => {
-    const snapshot = clusterWith(300, ['a', 'b']);
-    snapshot.processes[2].imageBytes = 99 * MIB;
-    const plan = planDrain(inputFor(snapshot), 'a');
-    expect(moves(plan)).toMatchObject([{ action: 'migrate-process', pid: 3, to: 'b' }]);
-    expect(plan.rejected).toMatchObject([{ what: 'lab@a' }, { what: 'lab/2', rule: 'no-room' }]);
+  it('leaves them to the job queue when the slice is too small to divide', () => {
+    const plan = planDrain(inputFor(clusterWith(300, ['a', 'b'])), 'a');
+    expect([moves(plan), plan.rejected]).toMatchObject([[], [{ what: 'lab@a', rule: 'pinned-task' }]]);
   });
 });
 

@@ -1,4 +1,4 @@
-import { canWait, type DrainMeasures, isEmptiedByQueue, parkSlice } from '../parking/park.js';
+import { canWait, type DrainMeasures, mayHoldTasks, parkSlice } from '../parking/park.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
@@ -6,7 +6,7 @@ import { rankBySeed } from '../plan/seed.js';
 import { type ProcessRecord } from '../snapshot/cluster-snapshot.js';
 import { Ledger } from '../snapshot/ledger.js';
 import { bySizeDescending, sliceName } from '../snapshot/order.js';
-import { moveUnpinnedTasks } from './drain-tasks.js';
+import { splitOffMovableTasks } from './divide-slice.js';
 import { drainableNode } from './drainable-node.js';
 import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from './move-anyway.js';
 
@@ -19,7 +19,7 @@ interface DrainOptions {
 /**
  * Empties a node for maintenance: it gets nothing new, and everything on it goes elsewhere, the largest first
  * (see `moveAnyway` for where to). What cannot move is named with the reason and stays where it is, running;
- * of a slice with native tasks, only those that must.
+ * of a slice with native tasks, only those that must. This plans slices: the DRVM's job queue chooses where single tasks go.
  * With `allowUnprotected`, a replicated DRVM that would otherwise stay gives up the node, as long as it keeps two.
  * @throws DrvsError NotFound, or StateConflict when the node is not up
  */
@@ -66,13 +66,16 @@ function drain(input: PlanInput, nodeId: string, parking: DrainMeasures | undefi
   const parked: PlanStep[] = [];
   for (const slice of inOrder.filter((each) => ledger.sliceNode[each] === node)) {
     if (parking && snapshot.slices[slice].parking) continue;
-    const refused = refusals.get(slice)!;
-    const moves = moveUnpinnedTasks(ledger, slice, policy, rank, because, refused);
-    const allFit = ledger.processesIn[slice].length === 0;
-    const step = parking ? parkSlice(ledger, slice, allFit, parking) : null;
+    const step = parking ? parkSlice(ledger, slice, parking) : null;
     if (step) parked.push(step);
-    if (!step || (step.mode === 'park' && !isEmptiedByQueue(ledger, slice))) steps.push(...moves);
-    if (!step || (step.mode === 'park' && !allFit)) rejections.include(refused);
+    if (!step || (step.mode === 'park' && !mayHoldTasks(ledger, slice)))
+      rejections.include(refusals.get(slice)!);
+    const part = splitOffMovableTasks(ledger, slice);
+    if (part === null) continue;
+    const reason = `${because.reason}; the tasks that can move take their share of the slice`;
+    steps.push(
+      ...moveAnyway(ledger, part, policy, rank, { ...because, reason }, 'move-slice', new Rejections()),
+    );
   }
   return completePlan('drain', input, [...cordon, ...steps, ...parked], rejections);
 }

@@ -48,6 +48,25 @@ describe('a drain of a full cluster', () => {
     expect([summaryOf(plan), plan.rejected]).toMatchObject([[], [{ what: 'lab@a' }]]);
   });
 
+  it('warns when the other slices lack the memory for the tasks, and chooses no target for any', () => {
+    const planWith = (imageBytes) => {
+      const slices = ['a', 'b'].map((node) => ({
+        drvm: 'lab',
+        node,
+        guaranteed: 3000,
+        memoryMiB: 1024,
+        wants: [100],
+        process: { imageBytes },
+      }));
+      const plan = planDrain(inputFor(aCluster([aNode('a'), aNode('b')], slices, { lab: linux })), 'a', {
+        parking: {},
+      });
+      return [summaryOf(plan), plan.rejected.map(({ what }) => what)];
+    };
+    expect(planWith(100 << 20)).toEqual([['park lab@a'], []]);
+    expect(planWith(900 << 20)).toEqual([['park lab@a'], ['lab@a']]);
+  });
+
   it('gives the free room to the slice that cannot be parked, and parks after that move', () => {
     const slices = [
       { drvm: 'lab', node: 'a', guaranteed: 1800 },

@@ -28,7 +28,6 @@ export type RejectionRule =
   | 'pinned-process'
   | 'pinned-task'
   | 'cpu-mismatch'
-  | 'no-other-slice'
   | 'cooling-down'
   | 'not-long-enough'
   | 'churn-budget'
@@ -65,7 +64,6 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'pinned-process': 'its DRVM holds a device of the node',
   'pinned-task': 'a task cannot be migrated',
   'cpu-mismatch': 'its tasks cannot continue on a different kind of CPU',
-  'no-other-slice': 'its DRVM has no other node that accepts processes',
   'cooling-down': 'it was moved recently',
   'not-long-enough': 'the condition has not lasted long enough',
   'churn-budget': 'the hourly limit on moves is reached',
@@ -107,7 +105,6 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'pinned-task':
     'remove the cause and move it (`drvs migrate`); if it is a task, you can also wait for it or stop it (`drvs kill`)',
   'cpu-mismatch': 'make room on a node with the same kind of CPU, or wait until the tasks have exited',
-  'no-other-slice': 'give the DRVM a slice on another node (`drvs drvm resize`)',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',
   'not-long-enough': 'wait, or lower hotHoldSeconds or coldHoldSeconds (`drvs policy set`)',
   'churn-budget': 'wait an hour, or raise movesPerHourPerNode (`drvs policy set`)',

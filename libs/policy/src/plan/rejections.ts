@@ -11,7 +11,6 @@ const NEVER: ReadonlySet<RejectionRule> = new Set([
   'no-power-control',
   'pinned-process',
   'published-port',
-  'no-other-slice',
   'moved-on',
 ]);
 

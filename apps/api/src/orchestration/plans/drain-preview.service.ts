@@ -8,14 +8,13 @@ import {
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
-import { SliceEmptier } from '../../drvms/drain/slice-emptier.js';
+import { type Emptying, SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { type Gains, type PreviewOptions, previewDrain, type TaskChecks } from './drain-preview.js';
 import { LiveStates } from './live-state.service.js';
-import type { ParkingStep } from './parking-steps.js';
 import { policyOf } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
 
@@ -68,15 +67,15 @@ export class DrainPreviewService {
       checks,
       owners: new Map(owners),
       unfitJobsOf: (id, gains) => this.#unfitJobs(id, node.name, gains),
-      queuePlanOf: (step) => this.#queuePlan(step),
+      queuePlanOf: (slice) => this.#queuePlan(slice),
     });
   }
 
   /** Null if the primary does not respond. */
-  async #queuePlan(step: ParkingStep): Promise<JobDrainPlan | null> {
+  async #queuePlan(slice: Emptying): Promise<JobDrainPlan | null> {
     try {
       const limits = { withinMs: CHECK_TIMEOUT_MS, signal: new AbortController().signal };
-      return await this.emptier.plan({ ...step, saves: step.parking === 'save' }, limits);
+      return await this.emptier.plan(slice, limits);
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
       return null;

@@ -10,15 +10,19 @@ import {
   type UnfitJob,
 } from '@drvs/contracts';
 import { type DrainMeasures, migrationCost, modelFor, type PlannerPolicy } from '@drvs/policy';
+import type { Emptying } from '../../drvms/drain/slice-emptier.js';
 import { clusterPlan } from './cluster-plan.js';
 import { type Observation, withoutPins } from './live-state.service.js';
 import type { MeasuredProcess } from './measured-load.js';
-import { type ParkingStep, parkingStepsOf, plansOwnDrain } from './parking-steps.js';
+import { parkingStepsOf, plansOwnDrain } from './parking-steps.js';
 
 /** Written to the pool and read back, at 1 Gbit/s. */
 const SAVED_BYTES_PER_SECOND = 60_000_000;
 /** To move a DRVM's primary away, and to stop its slice. */
 const PARKING_SECONDS = 5;
+
+/** The rules by which a slice stays while its unpinned tasks leave. */
+const PINNED_RULES: readonly string[] = ['pinned-task', 'pinned-process'];
 
 const usedBytesOf = ({ usedBytes }: MeasuredProcess): number => usedBytes;
 
@@ -71,7 +75,7 @@ interface PreviewInput extends PreviewOptions {
   owners: Owners;
   /** These ask the primary of a DRVM that would leave the node. */
   unfitJobsOf(drvmId: string, gains: Gains): Promise<UnfitJob[]>;
-  queuePlanOf(step: ParkingStep): Promise<JobDrainPlan | null>;
+  queuePlanOf(slice: Emptying): Promise<JobDrainPlan | null>;
 }
 
 export async function previewDrain(
@@ -97,18 +101,26 @@ export async function previewDrain(
       const parked = parkings.find(({ drvmId }) => drvmId === id);
       const isSuspended = parked?.parking === 'suspend';
       const asksQueue = parked !== undefined && !isSuspended && plansOwnDrain(seen, drvm);
-      const queue = asksQueue ? await queuePlanOf(parked) : null;
       const planned = steps.flatMap((step) =>
         'to' in step && step.drvmId === id && step.from === node ? step : [],
       );
+      const reasons = rejected.filter(({ what }) => what.split(/[@/]/, 1)[0] === name);
+      const slice = { drvmId: id, nodeId, node, saves: parked?.parking === 'save' };
+      const isUndivided =
+        !parked && planned.length === 0 && reasons.some(({ rule = '' }) => PINNED_RULES.includes(rule));
+      let queue = asksQueue || (isUndivided && plansOwnDrain(seen, drvm)) ? await queuePlanOf(slice) : null;
+      // That slice stays for another reason than the tasks that the queue cannot place.
+      if (queue && isUndivided) queue = { ...queue, waits: [] };
       const moves = asksQueue ? [] : planned;
       if (asksQueue) for (const move of planned) replaced.add(move);
       const whole = moves.find((move) => 'isPart' in move && !move.isPart);
       const model = modelFor({ pauseCost: seen.pauseCosts?.get(dvos) }, policy.migration);
       const processes = (seen.processes.get(id) ?? []).filter((process) => process.node === node);
+      const isUnpinned = (pid: number): boolean => !processes.some((each) => each.pid === pid && each.pinned);
+      const queueMoves = queue?.moves.filter(({ pid }) => isUnpinned(pid)) ?? [];
       const tasks = processes.map(({ pid, command, usedBytes, pinned }) => {
         const move =
-          queue?.moves.find((each) => each.pid === pid && !pinned) ??
+          queueMoves.find((each) => each.pid === pid) ??
           moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ??
           whole;
         const check = checks.get(id)?.find((each) => each.pid === pid);
@@ -127,8 +139,10 @@ export async function previewDrain(
           obstacleText: check?.obstacle ?? obstacle,
         };
       });
+      const moved = processes.filter(({ pid }) => queueMoves.some((move) => move.pid === pid));
+      if (isUndivided && moved.length > 0)
+        seconds += migrationCost(moved.map(usedBytesOf), 0, 0, model).seconds;
       if (parked) {
-        const moved = processes.filter(({ pid }) => queue?.moves.some((move) => move.pid === pid));
         const saved = isSuspended
           ? processes.map(usedBytesOf)
           : (queue?.saves ?? []).flatMap(({ pids, bytes }) => pids.map(() => bytes / pids.length));
@@ -152,11 +166,11 @@ export async function previewDrain(
         owner: null,
         ...owners.get(id),
         state,
-        to: [...new Set([...moves, ...(queue?.moves ?? [])].map(({ to }) => to))],
+        to: [...new Set([...moves, ...queueMoves].map(({ to }) => to))],
         stays,
         parking: parked?.parking,
         savedJobs: (queue?.saves ?? []).map(({ pids: _, ...job }) => job),
-        reasons: !stays ? [] : rejected.filter(({ what }) => what.split(/[@/]/, 1)[0] === name),
+        reasons: stays ? reasons : [],
         outages: [...moves, ...(parked ? [parked] : [])].flatMap(({ outages = [] }) => outages),
         tasks,
         unfitJobs: checks.has(id) ? await unfitJobsOf(id, gains) : [],

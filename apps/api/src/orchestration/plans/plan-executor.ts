@@ -219,23 +219,32 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     return 'skipped' in outcome ? outcome : { output: { ...outcome, drvm: drvm.name, drvmId: drvm.id } };
   }
 
-  /** Of the DRVMs that a drain leaves on the node. */
-  async #movePrimariesOff(
+  /** Of the slices that a drain leaves on the node, the primaries move off, and so do the tasks that no step has dealt with. */
+  async #moveRestOff(
     nodeId: string,
+    { work, rejected }: PlanWork,
     { operationId, log }: OperationContext,
     options: NodeJobOptions,
   ): Promise<void> {
     const slices = await this.database.unrestricted.slice.findMany({
       where: { nodeId },
-      select: { drvmId: true, drvm: { select: { name: true } } },
+      select: { drvmId: true, parking: true, drvm: { select: { name: true } } },
     });
     const own = { ...options, operationId, withinMs: options.withinMs / 2 };
-    const moves = slices.map(({ drvmId, drvm }) =>
-      this.tasks.movePrimaryOff(drvmId, nodeId, own).catch((error: unknown) => {
-        options.signal.throwIfAborted();
-        log(`the primary of ${drvm.name} stays: ${DrvsError.from(error).message}`);
-      }),
-    );
+    const logFailure = (what: string) => (error: unknown) => {
+      options.signal.throwIfAborted();
+      log(`${what}: ${DrvsError.from(error).message}`);
+    };
+    const moves = slices.map(async ({ drvmId, parking, drvm: { name } }) => {
+      await this.tasks.movePrimaryOff(drvmId, nodeId, own).catch(logFailure(`the primary of ${name} stays`));
+      const hasStep = work.some((step) => ('from' in step || 'parking' in step) && step.drvmId === drvmId);
+      const isBusy = rejected.some(({ what, rule }) => rule === 'busy' && what.split('@', 1)[0] === name);
+      if (hasStep || isBusy || parking !== null) return;
+      const count = await this.tasks
+        .moveUnpinnedOff(drvmId, nodeId, cancellable(own, withGrace(options)))
+        .catch(logFailure(`the tasks of ${name} stay`));
+      if (count) log(`moved ${count} of the tasks of ${name} to its other slices`);
+    });
     await Promise.all(moves);
   }
 
@@ -243,7 +252,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     const { operationId, params, requestedBy } = context;
     const work = PlanWork.parse(params);
     if (work.kind === 'drain' && work.nodeId !== null)
-      await this.#movePrimariesOff(work.nodeId, context, options);
+      await this.#moveRestOff(work.nodeId, work, context, options);
     const rows = await this.#steps(operationId, work);
     const failed = rows.filter(({ state }) => state === 'failed');
     if (failed.length > 0) {

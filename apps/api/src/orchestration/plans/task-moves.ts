@@ -14,6 +14,7 @@ import { Injectable } from '@nestjs/common';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/containers/slice-terms.js';
+import { moveGroupsOf } from '../../drvms/drain/move-groups.js';
 import { between, Mover } from '../../drvms/drain/mover.js';
 import { openSlices, SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import type { SliceMove } from '../../drvms/drain/slice-move.js';
@@ -87,6 +88,19 @@ export class TaskMoves {
       return guaranteed[name] + Math.floor((whole.ceiling[name] - whole.guaranteed[name]) * share);
     });
     return sizeFrom({ guaranteed, ceiling, held: part });
+  }
+
+  /** For a slice that stays on a drained node undivided: its unpinned tasks go to free room in the DRVM's other slices. */
+  async moveUnpinnedOff(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<number> {
+    const drvm = await this.work.drvm(drvmId);
+    const node = drvm.slices.find((slice) => slice.nodeId === nodeId)?.node.name;
+    const hasTargets = openSlices(drvm).some((slice) => slice.nodeId !== nodeId);
+    if (!hasNativeTasks(drvm) || drvm.wantedState !== 'running' || node === undefined || !hasTargets)
+      return 0;
+    await this.database.system((tx) => requireNothingUnderWay(tx, drvmId, options.operationId));
+    const groups = moveGroupsOf(await this.work.processes(drvmId, options));
+    const pids = groups.flatMap((group) => (group.node === node && !group.pinned ? group.pids : []));
+    return (await this.emptier.empty({ drvmId, nodeId, node, pids }, options)).moved.processes;
   }
 
   /** The primary does not stay on a drained node with a task that is pinned. */
