@@ -196,7 +196,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((async|driver|loader|localizable|graphql|host|membership|node|pipes|processes|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((async|driver|files|loader|localizable|graphql|host|membership|node|pipes|processes|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },

@@ -8,7 +8,6 @@ import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Trust } from '@drvs/client/node';
-import { parseJsonFile } from '@drvs/input';
 import { z } from 'zod';
 import { trustOf } from './api/trust.js';
 import { Failure } from './failure.js';
@@ -46,7 +45,7 @@ export function readConfig(env: Environment): ConfigFile | null {
     throw new Failure('ConfigUnreadable', `${path} cannot be read: ${(error as Error).message}`);
   }
   try {
-    return ConfigFile.parse(parseJsonFile(bytes));
+    return ConfigFile.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch (error) {
     throw new Failure('ConfigDamaged', `${path} is not a valid configuration file`, {
       hint: `Remove it, then run \`drvs login URL\` (or \`${DRVS} up\` for a stack on this machine).`,

@@ -3,6 +3,12 @@ import { buffer } from 'node:stream/consumers';
 import { Failure, usage } from './failure.js';
 import type { Shell } from './shell.js';
 
+/** As `readInputFile`, in any supported encoding. @throws Failure, InputError */
+export async function readInputText(shell: Shell, file: string, maxBytes: number): Promise<string> {
+  const { decodeText } = await import('@drvs/input/files');
+  return decodeText(await readInputFile(shell, file, maxBytes));
+}
+
 /** A file that the user names; `-` is standard input. @throws Failure */
 export async function readInputFile(shell: Shell, file: string, maxBytes: number): Promise<Buffer> {
   if (file === '-') return shell.readStdin(maxBytes);

@@ -1,14 +1,14 @@
 /** The cluster that a machine's users sign in to unless they name another: the file that DRVS_CLI_CONFIG names. */
 import { readFileSync } from 'node:fs';
 import { parseFingerprint } from '@drvs/contracts';
-import { SettingsError, SettingsFile } from '@drvs/input';
 import type { TrustOptions } from './api/trust.js';
 import { usage } from './failure.js';
 
 export const SITE_SETTING_NAMES = ['DRVS_URL', 'DRVS_FINGERPRINT', 'DRVS_CA_FILE'];
 
-export function siteDefaults(path: string | undefined): TrustOptions & { url?: string } {
+export async function siteDefaults(path: string | undefined): Promise<TrustOptions & { url?: string }> {
   if (!path) return {};
+  const { SettingsError, SettingsFile } = await import('@drvs/input/files');
   try {
     const file = SettingsFile.read(path, readFileSync, SITE_SETTING_NAMES);
     const reject = (key: string, message: string) => file.reject(key, { code: 'custom', message });

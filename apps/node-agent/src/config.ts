@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { DrvsError, GivenDevice, parseFingerprint, parseJoinToken, valueOr } from '@drvs/contracts';
-import { decodeText, SettingsError, SettingsFile } from '@drvs/input';
+import { decodeText, SettingsError, SettingsFile } from '@drvs/input/files';
 import { z } from 'zod';
 import type { DeclaredDevice } from './inventory/devices.js';
 import type { PortRange } from './supervisor/ports.js';

@@ -6,7 +6,7 @@ import {
   tuneGcForTransfers,
 } from '@drvs/drvmm-core/host';
 import { initPool } from '@drvs/drvmm-core/storage';
-import { SettingsError } from '@drvs/input';
+import { SettingsError } from '@drvs/input/files';
 import { Agent } from './agent.js';
 import { parseCommand, parseConfig, USAGE } from './config.js';
 import { DataFolder } from './data-folder.js';

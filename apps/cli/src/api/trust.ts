@@ -3,7 +3,6 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import type { Trust } from '@drvs/client/node';
 import { parseFingerprint } from '@drvs/contracts';
-import { decodeText } from '@drvs/input';
 import { Failure, usage } from '../failure.js';
 
 const MAX_CA_BYTES = 1024 * 1024;
@@ -38,9 +37,12 @@ function readAuthorities(path: string): string {
   }
   try {
     const isDer = bytes[0] === 0x30 && bytes[1] === 0x82;
+    // PEM is ASCII, so this reads UTF-16 too.
     const blocks = isDer
       ? null
-      : decodeText(bytes)
+      : bytes
+          .toString('latin1')
+          .replaceAll('\0', '')
           .replaceAll(/\r\n?/g, '\n')
           .match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g);
     return (blocks ?? [bytes]).map((block) => new X509Certificate(block).toString()).join('');

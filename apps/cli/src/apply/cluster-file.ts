@@ -1,7 +1,6 @@
 /** The file of `drvs apply`: its schema, and the lines that its errors name. Amounts are read as on the command line. */
 import { AccountMode, GuestHardware, PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
 import {
-  decodeText,
   InputError,
   parseCpu,
   parseDiskGiB,
@@ -9,6 +8,7 @@ import {
   parseNetworkMbps,
   parseNumber,
 } from '@drvs/input';
+import { decodeText } from '@drvs/input/files';
 import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { Failure } from '../failure.js';

@@ -1,8 +1,7 @@
 import type { RouteBody } from '@drvs/client';
 import type { OperationView } from '@drvs/contracts';
-import { decodeText } from '@drvs/input';
 import { Failure, usage } from '../failure.js';
-import { readInputFile } from '../input-file.js';
+import { readInputText } from '../input-file.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { noteWarnings } from './warnings.js';
@@ -27,7 +26,7 @@ interface BatchItem {
  * @throws Failure WrongUsage
  */
 export async function batchFrom(shell: Shell, file: string): Promise<Batch> {
-  return parseBatch(decodeText(await readInputFile(shell, file, MAX_FILE_BYTES)), file);
+  return parseBatch(await readInputText(shell, file, MAX_FILE_BYTES), file);
 }
 
 export function parseBatch(text: string, file: string): Batch {

@@ -1,9 +1,9 @@
 /** The options that a creation, a template and `guest set` share. */
 
 import { GuestHardware, type GuestSettingsChange, MAX_USER_DATA_BYTES } from '@drvs/contracts';
-import { decodeText, parseDurationSeconds } from '@drvs/input';
+import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
-import { readInputFile } from '../input-file.js';
+import { readInputText } from '../input-file.js';
 import type { Shell } from '../shell.js';
 
 export interface GuestOptions extends Omit<GuestSettingsChange, 'shutdownSeconds'> {
@@ -32,8 +32,7 @@ export function addGuestOptions(command: Command, shell: Shell): Command {
     .option('--user-data <file>', 'cloud-init data for the first boot of the guests of a vm DRVM')
     .hook('preAction', async () => {
       const file: string | undefined = command.getOptionValue('userData');
-      if (file)
-        command.setOptionValue('userData', decodeText(await readInputFile(shell, file, MAX_FILE_BYTES)));
+      if (file) command.setOptionValue('userData', await readInputText(shell, file, MAX_FILE_BYTES));
     });
 }
 

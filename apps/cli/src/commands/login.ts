@@ -22,7 +22,7 @@ export function registerLogin(program: Command, shell: Shell): void {
     .option('--fingerprint <sha256>', "trust the cluster's own authority, as `drvs authority` prints it")
     .option('--ca <file>', 'trust the authorities in this file')
     .action(async (address: string | undefined, options: LoginOptions) => {
-      const cluster = clusterOf(shell, address, options);
+      const cluster = await clusterOf(shell, address, options);
       const { url } = cluster;
       const me = options.token
         ? await withToken(cluster, options.token)
@@ -98,8 +98,12 @@ interface LoginOptions extends SignInOptions {
 }
 
 /** Where a password or a token is about to be sent. */
-export function clusterOf(shell: Shell, address: string | undefined, options: TrustOptions): Cluster {
-  const site = siteDefaults(shell.env.DRVS_CLI_CONFIG);
+export async function clusterOf(
+  shell: Shell,
+  address: string | undefined,
+  options: TrustOptions,
+): Promise<Cluster> {
+  const site = await siteDefaults(shell.env.DRVS_CLI_CONFIG);
   const url = clusterUrl(shell, address, site.url);
   const isSite = site.url !== undefined && new URL(site.url).origin === new URL(url).origin;
   const trust =

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { RouteBody, RouteResponse } from '@drvs/client';
 import { PLANNER_KINDS, PLANNER_MODES } from '@drvs/contracts';
-import { type InputError, parseJsonFile, parseNumber } from '@drvs/input';
+import { type InputError, parseNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { Failure, usage } from '../failure.js';
 import { renderTable } from '../output/table.js';
@@ -83,6 +83,7 @@ function parameter(name: string, value: string): number {
 }
 
 async function readWindows(path: string): Promise<PolicyChange['windows']> {
+  const { parseJsonFile } = await import('@drvs/input/files');
   try {
     return parseJsonFile(await readFile(path)) as PolicyChange['windows'];
   } catch (error) {

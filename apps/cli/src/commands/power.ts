@@ -1,9 +1,8 @@
 import type { RouteBody } from '@drvs/client';
 import { type NodePowerView, POWER_DRIVERS } from '@drvs/contracts';
-import { decodeText } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { readInputFile } from '../input-file.js';
+import { readInputText } from '../input-file.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -169,20 +168,18 @@ async function changeOf(shell: Shell, options: SetOptions): Promise<PowerChange>
   if (options.statedModel) body.model = null;
   if (options.forgetSecret) body.secret = null;
   if (options.passwordFile !== undefined) {
-    body.secret = { password: (await secretText(shell, options.passwordFile)).replace(/\r?\n$/, '') };
+    body.secret = {
+      password: (await readInputText(shell, options.passwordFile, MAX_SECRET_BYTES)).replace(/\r?\n$/, ''),
+    };
   }
   if (options.envFile !== undefined)
-    body.secret = { environment: lines(await secretText(shell, options.envFile)) };
+    body.secret = { environment: lines(await readInputText(shell, options.envFile, MAX_SECRET_BYTES)) };
   if (options.automatic !== undefined) {
     if (!/^(yes|no)$/.test(options.automatic))
       throw usage('--automatic must be yes or no', 'Write --automatic no.');
     body.automatic = options.automatic === 'yes';
   }
   return body;
-}
-
-async function secretText(shell: Shell, file: string): Promise<string> {
-  return decodeText(await readInputFile(shell, file, MAX_SECRET_BYTES));
 }
 
 /** @throws Failure for a word without `=` */

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { decodeText, parseNumber } from '@drvs/input';
+import { parseNumber } from '@drvs/input';
 import type { DayReport, Trace } from '@drvs/policy';
 import type { Command } from 'commander';
 import { Exit, Failure, usage } from '../failure.js';
@@ -84,6 +84,7 @@ async function readPolicy(path: string): Promise<object> {
       field: 'policy',
     });
   }
+  const { decodeText } = await import('@drvs/input/files');
   try {
     return JSON.parse(decodeText(bytes)) as object;
   } catch (error) {

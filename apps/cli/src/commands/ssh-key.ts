@@ -1,7 +1,6 @@
-import { decodeText } from '@drvs/input';
 import { Command } from 'commander';
 import { usage } from '../failure.js';
-import { readInputFile } from '../input-file.js';
+import { readInputText } from '../input-file.js';
 import { formatAgo } from '../quantities.js';
 import { Shell } from '../shell.js';
 
@@ -24,7 +23,7 @@ export function registerSshKey(program: Command, shell: Shell): void {
     .argument('<file>', 'such as ~/.ssh/id_ed25519.pub (- for standard input)')
     .option('--name <name>', "default: the key's comment")
     .action(async (file: string, { name }: { name?: string }) => {
-      const key = decodeText(await readInputFile(shell, file, MAX_KEY_BYTES));
+      const key = await readInputText(shell, file, MAX_KEY_BYTES);
       if (/PRIVATE KEY|^PuTTY-User-Key/.test(key))
         throw usage(`${file} is a private key, and was not sent`, 'Give the file whose name ends in .pub.');
       const added = await shell.api.post('/ssh/keys', { body: { key, name } });

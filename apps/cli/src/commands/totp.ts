@@ -28,7 +28,11 @@ export function registerTotp(program: Command, shell: Shell): void {
     .option('--fingerprint <sha256>', 'as for `drvs login`')
     .option('--ca <file>', 'as for `drvs login`')
     .action(async (address: string | undefined, options: SignInOptions) => {
-      using api = new ApiClient({ ...clusterOf(shell, address, options), token: null, session: null });
+      using api = new ApiClient({
+        ...(await clusterOf(shell, address, options)),
+        token: null,
+        session: null,
+      });
       const credentials = await askCredentials(shell, options);
       if (options.code === undefined) {
         const setup = await api.post('/auth/totp/setup', { body: credentials });

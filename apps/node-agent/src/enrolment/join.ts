@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, describeKind, type NodeInventory } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { writeDurably } from '@drvs/drvmm-core/storage';
-import type { SettingsFile } from '@drvs/input';
+import type { SettingsFile } from '@drvs/input/files';
 import { type ApiAddress, apiAddress } from '../channel/api-address.js';
 import { type AgentConfig, configOf, type GivenSettings, readSettingsFile } from '../config.js';
 import { type Credential, readCredential, readKinds, writeCredential } from '../data-folder.js';

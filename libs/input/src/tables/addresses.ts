@@ -1,4 +1,4 @@
-import { decodeText } from '../text-files.js';
+import { decodeText } from '../files/text-files.js';
 import { csvLines } from './csv.js';
 import { formatOf } from './sheet.js';
 

@@ -1,7 +1,7 @@
 import { type Localizable, msg } from '@drvs/contracts/localizable';
+import { decodeText } from '../files/text-files.js';
 import { InputError, MAX_VALUE_LENGTH, quoted } from '../input-error.js';
 import { plain } from '../spelling.js';
-import { decodeText } from '../text-files.js';
 import { csvLines, DELIMITERS, parseCsv } from './csv.js';
 import { columnLetters, formatOf, type SheetRow } from './sheet.js';
 import { readSheets } from './xlsx.js';
@@ -61,10 +61,9 @@ export function readTable<Key extends string>(bytes: Uint8Array, columns: Column
 
 /** The cells of the row that looks like a header, for a person to choose from: the first of the fullest rows near the top. */
 export function likelyHeaders(bytes: Uint8Array): string[] {
-  const top = (): string[] => csvLines(decodeText(bytes)).slice(0, HEADER_WITHIN_LINES);
   if (formatOf(bytes) === 'xls') return [];
-  const tables =
-    formatOf(bytes) === 'zip' ? readSheets(bytes) : DELIMITERS.map((delimiter) => parseCsv(top(), delimiter));
+  const top = formatOf(bytes) === 'zip' ? null : csvLines(decodeText(bytes)).slice(0, HEADER_WITHIN_LINES);
+  const tables = top ? DELIMITERS.map((delimiter) => parseCsv(top, delimiter)) : readSheets(bytes);
   return tables
     .flatMap(({ rows }) => rows.filter(({ line }) => line <= HEADER_WITHIN_LINES))
     .map(({ cells }) => cells.filter((cell) => cell !== '' && cell.length <= MAX_VALUE_LENGTH))

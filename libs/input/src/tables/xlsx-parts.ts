@@ -3,7 +3,6 @@
 import { msg } from '@drvs/contracts/localizable';
 import { Unzip, UnzipInflate } from 'fflate';
 import { Parser } from 'saxen';
-import { decodeText } from '../text-files.js';
 import { tooLarge } from './sheet.js';
 
 /** Counted as they are unpacked: the sizes that an archive states cannot be trusted. */
@@ -66,5 +65,5 @@ export function visitXml(part: Uint8Array | undefined, { open, close, text: onTe
     close?.(localName(name), text);
     text = '';
   });
-  parser.parse(decodeText(part));
+  parser.parse(new TextDecoder('utf-8', { fatal: true }).decode(part));
 }

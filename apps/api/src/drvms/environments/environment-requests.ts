@@ -1,5 +1,5 @@
 import { MAX_ENVIRONMENT_PACKAGES } from '@drvs/contracts';
-import { decodeText } from '@drvs/input';
+import { decodeText } from '@drvs/input/files';
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import { PageQuery } from '../../platform/http/paging.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { DrvsError, isLoopback } from '@drvs/contracts';
-import { SettingsError, SettingsFile } from '@drvs/input';
+import { SettingsError, SettingsFile } from '@drvs/input/files';
 import { z } from 'zod';
 import { ApplicationsUrl } from './applications-url.js';
 

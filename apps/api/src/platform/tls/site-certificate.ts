@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { DrvsError } from '@drvs/contracts';
-import { decodeText } from '@drvs/input';
+import { decodeText } from '@drvs/input/files';
 import type { ServerIdentity } from '../certificates/authority.js';
 import type { SiteFiles } from '../config/config.js';
 

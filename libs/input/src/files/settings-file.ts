@@ -2,8 +2,8 @@
  * The configuration files of /etc/drvs: one `KEY=value` per line, with the names of the environment variables.
  * A value may be in single or double quotes. Nothing is escaped or expanded, and `#` after a space starts a comment.
  */
-import { InputError, quoted } from './input-error.js';
-import { nearestKey } from './spelling.js';
+import { InputError, quoted } from '../input-error.js';
+import { nearestKey } from '../spelling.js';
 import { decodeText } from './text-files.js';
 
 const MAX_FILE_BYTES = 64 * 1024;
@@ -55,7 +55,7 @@ export class SettingsFile {
   }
 
   /**
-   * @param readFile `readFileSync`; this library also runs in browsers
+   * @param readFile `readFileSync`
    * @throws SettingsError
    */
   static read(path: string, readFile: (path: string) => Uint8Array, keys: readonly string[]): SettingsFile {

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { decodeText, parseJsonFile, suggestName } from './index.js';
+import { suggestName } from '../index.js';
+import { decodeText, parseJsonFile } from './index.js';
 
 const TEXT = 'María Núñez’s €\n';
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
@@ -15,8 +16,21 @@ test.each([
   ['Windows-1252', windows],
 ])('%s is decoded', (_, bytes) => expect(decodeText(bytes)).toBe(TEXT));
 
-test('lines in two encodings are each decoded, and binary data is refused', () => {
-  expect(decodeText(Buffer.concat([Buffer.from(TEXT), windows]))).toBe(TEXT + TEXT);
+test.each([
+  '',
+  'a',
+  'ñ',
+  'José',
+  'pässword\n',
+  '# The name of the node that runs the nightly jobs\nNAME=Nº1\n',
+])('%j, with too few accents for statistics, is decoded from each encoding', (text) => {
+  for (const bytes of [Buffer.from(text), Buffer.from(text, 'latin1'), utf16(text), utf16(text).swap16()])
+    expect(decodeText(bytes)).toBe(text);
+});
+
+test('binary data and damaged Unicode are refused', () => {
+  const damaged = Buffer.concat([Buffer.from(TEXT.repeat(10)), Buffer.from([0xf1, 0x0a])]);
+  expect(() => decodeText(damaged)).toThrow('damaged');
   expect(() => decodeText(Buffer.from([0x89, 0x50, 0x4e, 0, 0]))).toThrow('not text');
 });
 

@@ -1,0 +1,3 @@
+/** Readers of text files. The detection of encodings is large, so the CLI loads this entry on demand. */
+export { SettingsError, SettingsFile } from './settings-file.js';
+export { decodeText, parseJsonFile } from './text-files.js';

@@ -1,0 +1,42 @@
+import { msg } from '@drvs/contracts/localizable';
+import { analyse } from 'chardet';
+import { InputError } from '../input-error.js';
+
+/** chardet overlooks an invalid last character, and UTF-16 of fewer than four bytes. */
+const PADDING = Buffer.from('\n\n');
+
+/**
+ * A text file as editors and spreadsheets save it: UTF-8 or UTF-16, with or without a byte-order mark, or Windows-1252.
+ * @throws InputError UnreadableFile
+ */
+export function decodeText(bytes: Uint8Array): string {
+  // Its ranking of 8-bit encodings needs more text than a list of names has, and only one of them is supported.
+  const unicode = analyse(Buffer.concat([bytes, PADDING])).find(({ name }) => /^UTF-(8|16)/.test(name));
+  const decoder = new TextDecoder(unicode?.name ?? 'windows-1252', { fatal: true });
+  let text: string;
+  try {
+    // Without `stream`, some versions of Node decode Windows-1252 as ISO 8859-1.
+    text = decoder.decode(bytes, { stream: true }) + decoder.decode();
+  } catch {
+    throw notText();
+  }
+  if (text.includes('\0')) throw notText();
+  return text.replace(/^\uFEFF+/, '');
+}
+
+const notText = (): InputError =>
+  new InputError('UnreadableFile', 'the file is not text, or is damaged', 'Save it as UTF-8 text.');
+
+/** @throws InputError UnreadableFile */
+export function parseJsonFile(bytes: Uint8Array): unknown {
+  const text = decodeText(bytes);
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw new InputError(
+      'UnreadableFile',
+      msg`the file is not JSON: ${(error as Error).message}`,
+      'JSON has double quotes, no comments and no comma after the last item.',
+    );
+  }
+}
