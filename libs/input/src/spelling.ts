@@ -18,28 +18,3 @@ export const suggestName = (text: string): string =>
     .replace(/^-/, '')
     .slice(0, MAX_NAME_LENGTH)
     .replace(/-$/, '');
-
-/** Levenshtein's: the fewest insertions, deletions and substitutions that turn one text into the other. */
-function editDistance(source: string, target: string): number {
-  let row = Array.from({ length: target.length + 1 }, (_, column) => column);
-  for (const [index, letter] of [...source].entries()) {
-    const above = row;
-    row = [index + 1];
-    for (let column = 0; column < target.length; column++) {
-      const substituted = (above[column] as number) + (letter === target[column] ? 0 : 1);
-      row.push(Math.min(substituted, (above[column + 1] as number) + 1, (row[column] as number) + 1));
-    }
-  }
-  return row[target.length] as number;
-}
-
-/** The key that was probably meant, whatever its case, separators and `DRVS_` prefix; undefined if none is close. */
-export function nearestKey(typed: string, keys: readonly string[]): string | undefined {
-  const bare = (key: string) => key.toLowerCase().replace(/^drvs|[^a-z0-9]/g, '');
-  const wanted = bare(typed.slice(0, MAX_NAME_LENGTH));
-  const [nearest] = keys
-    .map((key) => ({ key, distance: editDistance(wanted, bare(key)) }))
-    .sort((a, b) => a.distance - b.distance);
-  if (nearest && nearest.distance <= Math.max(2, wanted.length / 3)) return nearest.key;
-  return wanted.length < 3 ? undefined : keys.find((key) => bare(key).includes(wanted));
-}

@@ -3,7 +3,7 @@
  * A value may be in single or double quotes. Nothing is escaped or expanded, and `#` after a space starts a comment.
  */
 import { InputError, quoted } from '../input-error.js';
-import { nearestKey } from '../spelling.js';
+import { nearestKey } from './nearest-key.js';
 import { decodeText } from './text-files.js';
 
 const MAX_FILE_BYTES = 64 * 1024;
