@@ -64,6 +64,7 @@ describe('a public address', () => {
     '::ffff:127.0.0.1',
     '::ffff:a00:1',
     '::127.0.0.1',
+    '::7f00:1',
     '64:ff9b::7f00:1',
     '2002:7f00:1::',
     'localhost',
