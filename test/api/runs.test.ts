@@ -73,7 +73,7 @@ async function outputOf(drvm: string, run: number): Promise<string> {
     headers: { authorization: `Bearer ${site.admin}` },
   });
   expect(response.headers.get('content-disposition')).toContain(
-    `attachment; filename="${drvm}-run-${run}.txt"`,
+    `attachment; filename=${drvm}-run-${run}.txt`,
   );
   return Buffer.from(await response.arrayBuffer()).toString('latin1');
 }

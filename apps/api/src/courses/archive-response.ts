@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
+import { attachmentHeaders } from '../platform/http/attachment.js';
 
 export const ZIP = 'application/zip';
 
@@ -8,8 +9,7 @@ export async function sendArchive(
   { name, stream }: { name: string; stream: Readable },
 ): Promise<void> {
   await reply
-    .header('content-type', ZIP)
-    .header('content-disposition', `attachment; filename="${name}.zip"`)
+    .headers(attachmentHeaders(`${name}.zip`, ZIP))
     .header('cache-control', 'no-store')
     .send(stream);
 }
