@@ -1,26 +1,22 @@
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
+
 /** One event of a stream; its id is that of the last one that had any. */
 export interface ServerSentEvent {
   id: string | null;
   data: string;
 }
 
-/** The text/event-stream format (WHATWG HTML, "Server-sent events"): fields by line, an empty line ends an event. */
+/** The events in the lines of a text/event-stream. */
 export async function* serverSentEvents(lines: AsyncIterable<string>): AsyncGenerator<ServerSentEvent> {
   let id: string | null = null;
-  let data: string[] = [];
-  for await (const raw of lines) {
-    const line = raw.endsWith('\r') ? raw.slice(0, -1) : raw;
-    if (line === '') {
-      if (data.length > 0) yield { id, data: data.join('\n') };
-      data = [];
-      continue;
+  const parsed: EventSourceMessage[] = [];
+  const parser = createParser({ onEvent: (event) => parsed.push(event) });
+  for await (const line of lines) {
+    parser.feed(`${line}\n`);
+    for (const event of parsed.splice(0)) {
+      id = event.id ?? id;
+      yield { id, data: event.data };
     }
-    const at = line.indexOf(':');
-    if (at === 0) continue; // A comment, sent to keep the connection open.
-    const field = at < 0 ? line : line.slice(0, at);
-    const value = at < 0 ? '' : line.slice(at + 1).replace(/^ /, '');
-    if (field === 'data') data.push(value);
-    else if (field === 'id') id = value;
   }
 }
 
