@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import pTimeout from 'p-timeout';
 
 /** A time limit on the monotonic clock, so that a change of the host's date does not move it. */
 export class Deadline {
@@ -50,25 +51,9 @@ export async function poll<T>(
 }
 
 /** @returns undefined if `work` takes longer; it then continues, and its failure is dropped */
-export async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
-  const timeout = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => timeout.resolve(undefined), timeoutMs);
-  try {
-    return await Promise.race([work, timeout.promise]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
+export const within = <T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> =>
+  pTimeout(work, { milliseconds: Math.max(1, timeoutMs), message: false });
 
 /** @throws the signal's reason once it aborts; `work` then continues, and its failure is dropped */
-export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const aborted = Promise.withResolvers<never>();
-  const abort = (): void => aborted.reject(signal.reason);
-  if (signal.aborted) abort();
-  signal.addEventListener('abort', abort);
-  try {
-    return await Promise.race([aborted.promise, work]);
-  } finally {
-    signal.removeEventListener('abort', abort);
-  }
-}
+export const unlessAborted = <T>(work: Promise<T>, signal: AbortSignal): Promise<T> =>
+  pTimeout(work, { milliseconds: Number.POSITIVE_INFINITY, signal });
