@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { type CollectionView, DrvsError } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { type ZipEntry, zipStream } from '../drvms/files/zip.js';
 import type { Actor } from '../platform/access/actor.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database } from '../platform/database/database.js';
-import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
 import { type CourseRow, courseRepository } from './course.repository.js';
 import { CoursesService } from './courses.service.js';
 import { type Call, DrvmVisits, piecesOf, VISITS_AT_ONCE } from './drvm-visits.js';

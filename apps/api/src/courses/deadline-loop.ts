@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto';
 import { CollectionView, DrvsError, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
-import { Deadline } from '@drvs/drvmm-core/async';
+import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Prisma } from '../gen/client.js';
 import { Database, type Transaction } from '../platform/database/database.js';
-import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { Recurring } from '../platform/jobs/recurring.js';
 import { RecurringService } from '../platform/jobs/recurring-service.js';

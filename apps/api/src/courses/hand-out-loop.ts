@@ -1,11 +1,11 @@
 import { DrvsError, type ErrorCode } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../drvms/state/drvm-view.js';
 import type { HandOut } from '../gen/client.js';
 import { Database } from '../platform/database/database.js';
 import { errorSummary } from '../platform/http/error-summary.js';
-import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { Recurring } from '../platform/jobs/recurring.js';
 import { RecurringService } from '../platform/jobs/recurring-service.js';

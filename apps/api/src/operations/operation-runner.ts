@@ -1,4 +1,5 @@
 import { DrvsError, type ErrorBody, msg, type OperationKind, type OperationState } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
 import { withRequestId } from '../platform/access/request-id.js';
@@ -345,22 +346,13 @@ class OperationRun {
     const siblings = new AbortController();
     const givesBack = this.rollbackMode === 'by-steps';
     const either = AbortSignal.any([this.shutdown, siblings.signal, ...(givesBack ? [] : [cancel])]);
-    const queue = [...open];
-    const workers = Array.from({ length: Math.min(STEPS_AT_ONCE, queue.length) }, async () => {
-      for (let step = queue.shift(); step; step = queue.shift()) {
-        try {
-          await this.#step(step, either, cancel);
-        } catch (error) {
-          // At a cancellation each step rolls back its own work, undisturbed.
-          if (!cancel.aborted) siblings.abort(error);
-          throw error;
-        }
-      }
-    });
-    const outcomes = await Promise.allSettled(workers);
-    if (siblings.signal.aborted) throw siblings.signal.reason;
-    const failed = outcomes.find((outcome) => outcome.status === 'rejected');
-    if (failed) throw failed.reason;
+    await forEachConcurrently(STEPS_AT_ONCE, open, (step) =>
+      this.#step(step, either, cancel).catch((error: unknown) => {
+        // At a cancellation each step rolls back its own work, undisturbed.
+        if (!cancel.aborted) siblings.abort(error);
+        throw error;
+      }),
+    );
   }
 
   async #step(step: PlannedStep, signal: AbortSignal, cancel: AbortSignal): Promise<void> {

@@ -1,6 +1,6 @@
 import { DrvsError, msg } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 
 const CALLS_AT_ONCE = 16;
 /** A node may have to download slirp4netns. */

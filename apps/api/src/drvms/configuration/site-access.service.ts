@@ -7,6 +7,7 @@ import {
   type SiteAccessView,
   siteFolderPath,
 } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -20,7 +21,6 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { SpecPush } from '../state/spec-push.js';
 import { addsRange, requireOutboundOn } from './outbound-check.js';
 

@@ -7,10 +7,10 @@ import {
   msg,
   type ProcessRow,
 } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { type Clock, MONOTONIC_CLOCK, retry } from '../../operations/retry.js';
 import { reworded } from '../../operations/reworded.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';

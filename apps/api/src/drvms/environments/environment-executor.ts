@@ -10,6 +10,7 @@ import {
   packageName,
   pipName,
 } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -23,7 +24,6 @@ import type {
 } from '../../operations/step-executor.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { type ImageNode, imageNodes } from '../images/image-nodes.js';

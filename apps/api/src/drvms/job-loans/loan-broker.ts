@@ -3,10 +3,9 @@
  * primary learns anything about the other DRVM, and nothing that a borrower responds can keep a loan past its deadline.
  */
 import { DrvsError, type JobOffer } from '@drvs/contracts';
-import { Deadline } from '@drvs/drvmm-core/async';
+import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';

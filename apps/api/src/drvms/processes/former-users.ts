@@ -1,9 +1,8 @@
-import { Deadline } from '@drvs/drvmm-core/async';
+import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { type Actor, ownerIdOf } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';

@@ -11,12 +11,12 @@ import {
   RUN_TAIL_BYTES,
   type StartProcess,
 } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';

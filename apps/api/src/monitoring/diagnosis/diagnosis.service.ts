@@ -1,4 +1,5 @@
 import type { DiagnosisView, Finding } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -7,7 +8,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { checkCourseAccounts, checkOpenGuests, checkSharedAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import { checkCpus } from './cpu-check.js';

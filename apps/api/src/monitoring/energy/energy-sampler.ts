@@ -1,3 +1,4 @@
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { CALL_WITHIN_MS } from '../../cluster/power/drivers/power-driver.js';
 import { byHour, energyOf } from '../../cluster/power/energy-account.js';
@@ -5,7 +6,6 @@ import { NodeDraws, type SeenHolder, type SeenNode } from '../../cluster/power/n
 import { powerRepository } from '../../cluster/power/power.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';

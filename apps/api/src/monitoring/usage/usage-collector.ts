@@ -1,9 +1,9 @@
 import { type ContainerState, DAILY_USAGE_PAGE, type DailyUsage, DrvsError } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Heartbeats } from '../../cluster/agents/heartbeats.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { dayOf } from './integrate.js';

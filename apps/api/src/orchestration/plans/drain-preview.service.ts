@@ -5,6 +5,7 @@ import {
   type JobDrainPlan,
   type UnfitJob,
 } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -12,7 +13,6 @@ import { type Emptying, SliceEmptier } from '../../drvms/drain/slice-emptier.js'
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { type Gains, type PreviewOptions, previewDrain, type TaskChecks } from './drain-preview.js';
 import { LiveStates } from './live-state.service.js';
 import { policyOf } from './planner-settings.js';

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, DrvsError, includesAccess, type ProcessRow } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { isFenced } from '../../cluster/nodes/fenced.js';
@@ -12,7 +13,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { accessTo } from '../../platform/grants/drvm-access.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { isPresent } from '../../platform/resources/parking.js';
 import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
 import { type MeasuredProcess, measuredLoad } from './measured-load.js';

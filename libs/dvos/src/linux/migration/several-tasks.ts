@@ -1,5 +1,6 @@
 /** What suspending and resuming all tasks of a DRVM have in common. */
 import { DrvsError, msg } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { Task } from '../../supervisor/primary/task.js';
 
 /** More would only slow each other down. */
@@ -20,19 +21,8 @@ export function about({ pid, command, record }: Task, cause: unknown): DrvsError
 }
 
 /** A few at a time. After a failure no more begin, and it rejects when those under way have ended. */
-export async function forEach<T>(
+export const forEach = <T>(
   items: readonly T[],
   work: (item: T) => Promise<unknown>,
   atOnce = TASKS_AT_ONCE,
-): Promise<void> {
-  const rest = [...items];
-  const workers = Array.from({ length: atOnce }, async () => {
-    try {
-      while (rest.length > 0) await work(rest.shift()!);
-    } finally {
-      rest.length = 0;
-    }
-  });
-  await Promise.allSettled(workers);
-  await Promise.all(workers);
-}
+): Promise<void> => forEachConcurrently(atOnce, items, work);
