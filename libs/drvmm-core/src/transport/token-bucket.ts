@@ -7,13 +7,15 @@ export const BURST_MS = 100;
  *
  * Pure: time comes as an argument, in milliseconds of a clock that never goes back. Nothing is allocated after construction.
  *
- * Invariant: within any span of `t` ms at one rate, no more leaves than `rate × (t + BURST_MS)` and one frame.
+ * Invariant: within any span of `t` ms at one rate, no more leaves than `rate × (t + burstMs)` and one frame.
  */
 export class TokenBucket {
   #bytesPerMs = 0;
   #maxBytes = 0;
   #bytes = 0;
   #atMs = 0;
+
+  constructor(private readonly burstMs = BURST_MS) {}
 
   get isLimited(): boolean {
     return this.#bytesPerMs > 0;
@@ -24,7 +26,7 @@ export class TokenBucket {
     const wasLimited = this.isLimited;
     this.#refill(nowMs);
     this.#bytesPerMs = bytesPerSecond / 1_000;
-    this.#maxBytes = this.#bytesPerMs * BURST_MS;
+    this.#maxBytes = this.#bytesPerMs * this.burstMs;
     this.#bytes = wasLimited ? Math.min(this.#bytes, this.#maxBytes) : this.#maxBytes;
   }
 
