@@ -113,7 +113,7 @@ test('records a run when its exit is reported, and shows it while the DRVM is st
   programs.delete(pid);
   const [run] = await runsOf('reported');
   expect(run).toMatchObject({ number: 1, pid, state: 'exited', exitCode: 3, outputBytes: 6, keptBytes: 6 });
-  expect(run.command).toBe(`/bin/work 'two words' 'it'\\''s'`);
+  expect(run.command).toBe(`/bin/work 'two words' 'it'"'"'s'`);
   expect(run.startedBy).toMatch(/supra-admin/);
   expect(Date.parse(run.endedAt)).toBeLessThanOrEqual(Date.now());
   expect(await outputOf('reported', 1)).toBe('a\xf1o\0\r\n');

@@ -8,9 +8,11 @@
  *                     modules/NAME/drvs          for the site's Lmod or Environment Modules
  *                     default                    the name of the DRVM's own environment
  */
+
 import { chmodSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { EnvironmentSpec } from '@drvs/contracts';
+import { quote } from 'shlex';
 import { replaceSetting } from '../supervisor/init/settings.js';
 import {
   BASH_SETUP,
@@ -46,12 +48,10 @@ esac
 __drvs_conda "$@"
 `;
 
-export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
-
 function argumentsOf(environment: EnvironmentSpec): string {
   const variables = softwareVariables(environment);
   const words = [variables.DRVS_ENVIRONMENT!, ...Object.entries(variables).map((pair) => pair.join('='))];
-  return `set -- ${words.map(quoted).join(' ')}\n`;
+  return `set -- ${words.map(quote).join(' ')}\n`;
 }
 
 /** It lies on top of the active environment, as modules do, so it leaves DRVS's record of that alone. */

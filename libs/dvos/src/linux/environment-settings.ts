@@ -2,16 +2,17 @@
  * The files in `/etc/drvs` through which new shells and kernels of a running task get the current version of the
  * DRVM's software environment.
  */
+
 import { chmodSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type EnvironmentSpec, KernelName } from '@drvs/contracts';
+import { quote } from 'shlex';
 import { ACTIVATION_SCRIPT, replaceSetting } from '../supervisor/init/settings.js';
 import {
   JUPYTER_FOLDER,
   PATH_ANCHOR,
   softwareVariables,
 } from '../supervisor/primary/software-environment.js';
-import { quoted } from './environment-commands.js';
 
 const KERNELS: Record<KernelName, { title: string; language: string; command: string }> = {
   python3: { title: 'Python 3', language: 'python', command: 'python" -m ipykernel_launcher -f' },
@@ -31,7 +32,7 @@ unset drvs_bin
   const prefix = variables.DRVS_ENVIRONMENT;
   if (prefix === undefined)
     return `${leave}${UNSET_FORMER}\n[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
-  const exports = Object.entries(variables).map(([name, value]) => `  export ${name}=${quoted(value)}\n`);
+  const exports = Object.entries(variables).map(([name, value]) => `  export ${name}=${quote(value)}\n`);
   return `${leave}case $PATH in
   *${PATH_ANCHOR}*) PATH=\${PATH%%${PATH_ANCHOR}*}${PATH_ANCHOR}${prefix}/bin:\${PATH#*${PATH_ANCHOR}} ;;
   *) PATH=${prefix}/bin:$PATH ;;

@@ -3,6 +3,7 @@
  * started, when an exit is reported, before a stop, and once a minute, since events are lost while the API is down.
  * The history is secondary to the programs: a failure here is logged, and never fails a start or a stop.
  */
+
 import {
   type ContainerEvent,
   capabilitiesOf,
@@ -13,6 +14,7 @@ import {
 } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
+import { join as shellJoin } from 'shlex';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -213,9 +215,7 @@ export class RunRecorder extends RecurringService {
 
 /** As it would be typed into a shell. */
 function commandOf({ name, program, args }: StartProcess): string {
-  const quoted = (word: string): string =>
-    /^[\p{L}\p{N}_@%+=:,./-]+$/u.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-  const command = [name ?? program, ...args].map(quoted).join(' ');
+  const command = shellJoin([name ?? program, ...args]);
   if (command.length <= MAX_COMMAND_LENGTH) return command;
   return `${command.slice(0, MAX_COMMAND_LENGTH - 1).toWellFormed()}…`;
 }

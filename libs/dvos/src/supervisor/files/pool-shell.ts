@@ -2,10 +2,12 @@
  * Runs scripts for a process that has files of the pool open, and so must not fork: the child would close them at exec,
  * which waits for a hung pool, while Node waits for the exec. This shell is started before any is open, and forks instead.
  */
+
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { quote } from 'shlex';
 import { SHELL_OPTIONS } from '../../host/pool/pool-command.js';
 
 export interface ScriptResult {
@@ -22,8 +24,6 @@ const DEFINE_RUN = `run() {
 *}"
 }\n`;
 
-const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
-
 export class PoolShell {
   readonly #pending = new Map<number, (result: ScriptResult) => void>();
   #shell: ChildProcessByStdio<Writable, Readable, null> | null = null;
@@ -36,9 +36,7 @@ export class PoolShell {
     this.#shell ??= this.#start();
     const id = ++this.#lastId;
     // `jobs` makes the shell forget those that have ended.
-    this.#shell.stdin.write(
-      `jobs >/dev/null; run ${id} ${[script, 'sh', ...args].map(quoted).join(' ')} &\n`,
-    );
+    this.#shell.stdin.write(`jobs >/dev/null; run ${id} ${[script, 'sh', ...args].map(quote).join(' ')} &\n`);
     return new Promise((resolve) => this.#pending.set(id, resolve));
   }
 

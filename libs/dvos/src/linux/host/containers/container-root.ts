@@ -3,6 +3,7 @@
 import { lstatSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join, normalize, relative } from 'node:path';
 import { type ContainerImage, DrvsError, msg, siteFolderPath, type TaskContainer } from '@drvs/contracts';
+import { quote } from 'shlex';
 import { listNames } from '../../../host/sysfs.js';
 import { containerLibraryOf, IDENTITY_LIBRARY, PRELOAD_LIST } from '../identity-library.js';
 import { makePublicFolder, writeReadable } from '../public-files.js';
@@ -18,12 +19,10 @@ const VARIABLES_FOLDER = '.singularity.d/env';
 type Access = SiteAccess & { gpus: readonly string[] | 'all' };
 type Mounts = ReturnType<SliceResources['ensure']>;
 
-const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
-
 const exportsOf = (variables: readonly string[]): string =>
   variables
     .filter((variable) => /^[A-Za-z_]\w*=/.test(variable))
-    .map((variable) => `export ${quoted(variable)}\n`)
+    .map((variable) => `export ${quote(variable)}\n`)
     .join('');
 
 /** As for a task (identity-library.ts). */
