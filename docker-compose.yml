@@ -68,6 +68,7 @@ services:
       DRVS_SECRET_FILE: /data/secret
       DRVS_BACKUP_FOLDER: /backups
       DRVS_BOOTSTRAP_FILE: /data/bootstrap.json
+      DRVS_STOPPED_NODES: ${DRVS_STOPPED_NODES:-}
       # "true" when a reverse proxy with TLS stands in front and sets X-Forwarded-For and X-Forwarded-Proto.
       DRVS_TRUST_PROXY: ${DRVS_TRUST_PROXY:-false}
       # Such as /drvs, when that proxy shows it below a path; the images are built for it.

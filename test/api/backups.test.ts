@@ -101,6 +101,7 @@ describeWith('restic')('A backup', () => {
     }
     if (method === 'archive.checkImport') return checks.push(params) && { refusal };
     if (method.startsWith('archive.')) return {};
+    if (method === 'job.export') return { jobs: 0, lost: [] };
     if (method.startsWith('process.list')) return [];
     throw new DrvsError('NotFound', `no ${method} here`);
   }

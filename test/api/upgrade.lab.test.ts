@@ -140,36 +140,32 @@ describe('a rolling upgrade', () => {
     expect(stops()).toEqual([]);
   });
 
-  test('replaces the agents of the first release in place, and then restarts the confirmed DRVMs', async () => {
-    await setUp('0.3.0', '0.1.0', 2);
-    const lab = await drvm('lab', ['node1', 'node2']);
-    await drvm('bank', ['node2']);
-    const planned = await plan();
-    expect(planned.nodes.map(({ action }) => action)).toEqual(['in-place', 'in-place']);
-    expect(planned.restarts.map((each) => each.drvm)).toEqual(['bank', 'lab']);
+  test('restarts the confirmed DRVMs after the last node, also if the API restarts meanwhile', async () => {
+    await setUp('0.3.0', '0.2.0', 1);
+    const [node] = nodes;
+    const lab = await drvm('lab', ['node1']);
+    await drvm('bank', ['node1']);
+    expect((await plan()).restarts.map((each) => each.drvm)).toEqual(['bank', 'lab']);
 
     const { id } = await upgrade({ restart: [lab], confirmEach: true });
-    await awaiting(id, nodes[0]);
-    await install(nodes[0], '0.3.0');
+    await awaiting(id, node);
+    await install(node, '0.3.0');
     // A restart is cut off by the end of the API.
     const stopped = Promise.withResolvers<void>();
-    nodes[1].before = (method) => {
+    node.before = (method) => {
       if (method !== 'drvm.start') return;
       stopped.resolve();
       return new Promise(() => undefined);
     };
-    await rest('POST', `operations/${id}/continue`, {});
-    await awaiting(id, nodes[1]);
-    await install(nodes[1], '0.3.0');
     expect(stops()).toEqual([]);
     await rest('POST', `operations/${id}/continue`, {});
     await stopped.promise;
-    nodes[1].before = () => undefined;
+    node.before = () => undefined;
     await runApi('0.3.0');
 
     expect((await ended(id)).state).toBe('succeeded');
-    expect(stops().map(({ drvmId }) => drvmId)).toEqual([lab, lab]);
-    expect(await versions()).toEqual(['0.3.0', '0.3.0 0.1.0']);
+    expect(stops().map(({ drvmId }) => drvmId)).toEqual([lab]);
+    expect(await versions()).toEqual(['0.3.0 0.2.0']);
     expect((await plan()).restarts.map((each) => each.drvm)).toEqual(['bank']);
   });
 
@@ -184,7 +180,7 @@ describe('a rolling upgrade', () => {
   });
 });
 
-test('an agent that is too old, too new or downgraded is refused with the reason, and its DRVM stays', async () => {
+test('an agent that is too old or too new is refused with the reason, and its DRVM stays', async () => {
   await setUp('0.14.0', '0.13.0', 1);
   const [node] = nodes;
   const lab = await drvm('lab', ['node1']);
@@ -193,7 +189,7 @@ test('an agent that is too old, too new or downgraded is refused with the reason
     'the node is recorded as up',
     async () => (await event.count({ where: { kind: 'node.up' } })) > 0,
   );
-  for (const version of ['0.12.0', '0.12.0', '0.16.0', '0.1.0'])
+  for (const version of ['0.12.0', '0.12.0', '0.16.0'])
     await expect(install(node, version)).rejects.toThrow('HTTP 409');
   await expect(install(node, 'latest')).rejects.toThrow('HTTP 400');
   const events = await event.findMany({
@@ -201,9 +197,8 @@ test('an agent that is too old, too new or downgraded is refused with the reason
     orderBy: { id: 'asc' },
   });
   expect(events.map(({ text }) => text)).toEqual([
-    expect.stringContaining("version 0.12.0, too old for the API's 0.14.0. Upgrade the agent"),
+    expect.stringContaining("version 0.12.0, too old for the API's 0.14.0. Install 0.14.0"),
     expect.stringContaining("version 0.16.0, too new for the API's 0.14.0. Upgrade the API first"),
-    expect.stringContaining('version 0.1.0, which cannot read the data that 0.13.0 has written there'),
   ]);
 
   const token = await cluster.enrolToken();

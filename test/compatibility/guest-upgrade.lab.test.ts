@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { installTinyImage } from '../e2e/vm/tiny-image.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { ROOT, untilRunning } from '../support/stack.js';
+import { LATEST_RELEASE } from './release.js';
 import { ReleaseStack } from './release-stack.js';
 
 const AGENT_PID = `${ROOT}/drvs status --data data --json | jq '.parts[] | select(.name == env.DRVS_NODE) | .pid'`;
@@ -11,8 +12,8 @@ describeAsRoot('A cluster', () => {
     'release',
     'qemu',
     'jq',
-  )('with a guest of 0.3.0', () => {
-    const site = new ReleaseStack('0.3.0');
+  )(`with a guest of ${LATEST_RELEASE}`, () => {
+    const site = new ReleaseStack(LATEST_RELEASE);
 
     test('is upgraded while the guest runs on with its remote memory, and keeps its identity at its next boot', async () => {
       await installTinyImage(site.stack);

@@ -243,7 +243,7 @@ describeWith('chromium', 'conda')('In the portal', () => {
       await go('/nodes');
       await press(say('nodes.upgrade.does'));
       await dialog().getByText('All nodes run version').waitFor();
-      await inDatabase("UPDATE node SET agent_version = '0.3.0' WHERE name = 'node3'");
+      await inDatabase("UPDATE node SET agent_version = '0.5.0' WHERE name = 'node3'");
       await go('/nodes');
       await press(say('nodes.upgrade.does'));
       await dialog().getByRole('listitem').getByText('node3').waitFor();

@@ -9,7 +9,7 @@ import { AppModule } from './app.module.js';
 import { MetricsService } from './monitoring/metrics/metrics.service.js';
 import { acceptDeadlines } from './operations/deadline.js';
 import type { Config } from './platform/config/config.js';
-import { migrate } from './platform/database/migrator.js';
+import { upgradeDatabase } from './platform/database/upgrade-gate.js';
 import { logAccess, requestIdOf } from './platform/http/access-log.js';
 import { serveBelow } from './platform/http/base-path.js';
 import { closeIdleConnections } from './platform/http/close-idle.js';
@@ -44,7 +44,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   const logger = new PinoLogger(config.logLevel);
   // A fault in these files ends the start before anything is changed.
   if (config.tls?.site) await readSiteCertificate(config.tls.site);
-  const migrations = await migrate(config.databaseUrl);
+  const migrations = await upgradeDatabase(config);
   if (migrations.length > 0) logger.log(`migrations applied: ${migrations.join(', ')}`, 'Migrator');
   const secretBox = await openSecret(config, (text) => logger.warn(text, 'Secret'));
   const adapter = new ApiAdapter({

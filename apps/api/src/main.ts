@@ -5,7 +5,7 @@ import { preventExitDeadlock, trustSystemAuthorities } from '@drvs/drvmm-core/ho
 import { createApp } from './app.js';
 import { recoverAdministrator } from './identity/users/recover-administrator.js';
 import { type Config, readConfig } from './platform/config/config.js';
-import { migrate } from './platform/database/migrator.js';
+import { upgradeDatabase } from './platform/database/upgrade-gate.js';
 import { PinoLogger } from './platform/http/log.js';
 import { rekey } from './server/secret/installation-secret.js';
 
@@ -22,13 +22,13 @@ async function main(): Promise<void> {
   }
   trustSystemAuthorities();
   if (process.argv[2] === 'rekey') {
-    await migrate(config.databaseUrl);
+    await upgradeDatabase(config);
     process.stdout.write(`${JSON.stringify(await rekey(config))}\n`);
     return;
   }
   if (process.argv[2] === 'recover') {
     const [name = '', flag] = process.argv.slice(3);
-    await migrate(config.databaseUrl);
+    await upgradeDatabase(config);
     process.stdout.write(
       `${JSON.stringify(await recoverAdministrator(config, name, flag === '--create'))}\n`,
     );

@@ -1,8 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { bootId, readStat } from '@drvs/dvos/host';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { claimForVersion } from './folder-version.js';
+import { claimForVersion, requireNoOldContainers } from './folder-version.js';
+import { DrvmStore } from './supervisor/drvm-store.js';
 
 let folder: string;
 beforeEach(() => {
@@ -12,27 +14,38 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const recorded = () => JSON.parse(readFileSync(join(folder, 'version.json'), 'utf8')).version;
 
-test('a folder passes to the next release, and between the patches of one', () => {
-  for (const version of ['0.4.0', '0.5.1', '0.5.0']) {
+test('a folder passes to any later release, and between the patches of one', () => {
+  for (const version of ['0.2.0', '0.5.1', '0.5.0']) {
     claimForVersion(folder, version);
     expect(recorded()).toBe(version);
   }
 });
 
-test.each([
-  ['0.3.9', 'this agent is the older 0.3.9'],
-  ['0.7.0', "this agent's 0.7.0 skips a release"],
-])('an agent of %s leaves a folder of 0.4.0 as it is', (version, message) => {
+test('an older agent leaves a folder as it is', () => {
   claimForVersion(folder, '0.4.0');
-  expect(() => claimForVersion(folder, version)).toThrow(message);
+  expect(() => claimForVersion(folder, '0.3.9')).toThrow('this agent is the older 0.3.9');
   expect(recorded()).toBe('0.4.0');
 });
 
-test('a used folder without a version is of the first release', () => {
-  writeFileSync(join(folder, 'agent.json'), '{}');
-  expect(() => claimForVersion(folder, '0.9.0')).toThrow('DRVS 0.1.0 has used');
-  claimForVersion(folder, '0.3.0');
-  expect(recorded()).toBe('0.3.0');
+test('an agent names the running containers that are too old for it', () => {
+  const running = { pid: process.pid, startTicks: readStat(process.pid).startTicks };
+  const record = (drvmName: string, version: string, more = {}) => {
+    const store = new DrvmStore(join(folder, 'drvms', `id-${drvmName}`), `id-${drvmName}`);
+    store.create();
+    writeFileSync(store.folder.spec, JSON.stringify({ drvmName }));
+    const place = { wrapper: null, uid: null, isolation: '', startedAt: '' };
+    store.setRuntime({ ...place, boot: bootId(), process: running, version, ...more });
+  };
+  record('previous', '0.5.0');
+  record('exited', '0.4.0', { process: { ...running, startTicks: running.startTicks + 1 } });
+  record('rebooted', '0.4.0', { boot: 'earlier' });
+  requireNoOldContainers(folder, '0.6.0');
+
+  record('lab', '0.4.0');
+  record('first', undefined);
+  expect(() => requireNoOldContainers(folder, '0.6.0')).toThrow(
+    /too old for 0.6.0: first \(0.1.0\), lab \(0.4.0\)$/,
+  );
 });
 
 test('a damaged record is repaired from its copy, and still keeps an older agent out', () => {

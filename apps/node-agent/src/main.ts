@@ -11,6 +11,7 @@ import { Agent } from './agent.js';
 import { parseCommand, parseConfig, USAGE } from './config.js';
 import { DataFolder } from './data-folder.js';
 import { joinCluster } from './enrolment/join.js';
+import { requireNoOldContainers } from './folder-version.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
 import { DVOS_DRIVERS } from './kinds.js';
 import { createLog } from './log.js';
@@ -44,6 +45,7 @@ async function main(): Promise<void> {
   const parsed = parseCommand(args, process.env);
   if (parsed.command === 'join') return console.log(await joinCluster(parsed.given, process.env));
   const config = parseConfig(args, process.env);
+  if (config.command !== 'stop-containers') requireNoOldContainers(config.data, AGENT_VERSION);
   if (config.command === 'check') {
     // The disk is checked at the start, when the data folder exists.
     offeredShare(discoverHost('/'), { ...config.offer, diskGiB: 0 });

@@ -17,7 +17,7 @@ import { JobCounts } from './job-queue.js';
 import type { MethodContract } from './method-contract.js';
 import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
-import { FIRST_RELEASE, isVersion } from './releases.js';
+import { isVersion } from './releases.js';
 import { NodeInventory } from './resources.js';
 import { StorageStatus } from './storage.js';
 import { SuspendResult } from './suspension.js';
@@ -71,7 +71,7 @@ export const ContainerState = z.object({
   guestMemoryBytes: z.number(),
   processes: z.int(),
   restarts: z.int(),
-  /** Of the DRVS that its process runs. Absent when it has none, and from agents of the first release. */
+  /** Of the DRVS that its process runs. Absent when it has none. */
   version: z.string().refine(isVersion).optional().catch(undefined),
   /** The address on which it listens for its peers. */
   host: z.string().max(255).optional(),
@@ -105,8 +105,7 @@ export const ContainerState = z.object({
 export type ContainerState = z.infer<typeof ContainerState>;
 
 /** Null when it has no process. */
-export const containerVersionOf = ({ version, osPid }: ContainerState): string | null =>
-  version ?? (osPid === null ? null : FIRST_RELEASE);
+export const containerVersionOf = ({ version }: ContainerState): string | null => version ?? null;
 
 /** Another node as an agent knows it by the agents' own membership. */
 export const KnownNode = z.object({

@@ -134,7 +134,7 @@ export const ArchiveMethods = {
       takesSparse: z.boolean().optional(),
     }),
     result: ArchiveTotals.extend({
-      /** The export honours `changesFrom` and `known`. */
+      /** The export honours `changesFrom` and `known`. Only an API of 0.5.0 reads it. */
       isIncremental: z.boolean().optional(),
       isEstimate: z.boolean().optional(),
       /** Repeat the call: the frozen copy is not complete yet. */

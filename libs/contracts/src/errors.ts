@@ -52,7 +52,7 @@ export interface ErrorBody {
   hint?: string;
   field?: string;
   details?: Record<string, unknown>;
-  /** The message and hint as ids and values. Omitted if neither has values, and by releases before 0.3. */
+  /** The message and hint as ids and values. Omitted if neither has values. */
   texts?: ErrorTexts;
 }
 

@@ -6,12 +6,6 @@ export const FIRST_RELEASE = '0.1.0';
 /** Of the request that opens the agent channel. */
 export const AGENT_VERSION_HEADER = 'x-drvs-agent-version';
 
-/** Processes migrate between containers from this release on. A release that raises `LOADER_VERSION` must raise it. */
-const SAME_PROCESS_FORMAT_SINCE = '0.2.0';
-
-/** This release and earlier ones are upgraded to from any release before them. Raise it when test/compatibility shows that. */
-const DIRECT_UPGRADES_UNTIL = '0.6.0';
-
 const VERSION = /^(\d{1,6})\.(\d{1,6})\.(\d{1,6})([-+][\w.+-]{1,40})?$/;
 
 export const isVersion = (text: string): boolean => VERSION.test(text);
@@ -35,12 +29,12 @@ export const isOlderVersion = (a: string, b: string): boolean =>
 export const areNeighbours = (a: string, b: string): boolean =>
   numbersOf(a)[0] === numbersOf(b)[0] && Math.abs(compareReleases(a, b)) <= 1;
 
-/** Whether `to` opens the data of `from`, and works with its agents. */
-export const canUpgrade = (from: string, to: string): boolean =>
-  compareReleases(from, to) <= 0 &&
-  (areNeighbours(from, to) ||
-    (compareReleases(from, FIRST_RELEASE) >= 0 && compareReleases(to, DIRECT_UPGRADES_UNTIL) <= 0));
+/** Whether release `current` cannot work with an agent or a container of `version`. It opens the data of every earlier release. */
+export const isTooOld = (version: string, current: string): boolean =>
+  compareReleases(version, current) < 0 && !areNeighbours(version, current);
 
-/** A container of this version cannot exchange processes with a current one, so only a restart of its DRVM replaces it. */
-export const hasOldProcessFormat = (version: string): boolean =>
-  compareReleases(version, SAME_PROCESS_FORMAT_SINCE) < 0;
+/** The release from which a rolling upgrade to `version` starts. */
+export function releaseBefore(version: string): string {
+  const [major, minor] = numbersOf(version);
+  return `${major}.${minor - 1}.0`;
+}

@@ -10,7 +10,7 @@ const Stream = z.object({ stream: z.uuid() });
 const Position = Stream.extend({ offset: z.int().min(0) });
 const Port = z.int().min(1).max(65_535);
 const Person = z.string().min(1).max(255);
-/** A person's instance of an application. An API of 0.3.0 names no person, and means the first instance. */
+/** A person's instance of an application. Without `user`, the first instance. */
 const Instance = z.object({ name: ApplicationId, user: Person.optional() });
 const StartState = z.object({
   state: z.enum(['installing', 'launching', 'ready']),
@@ -26,7 +26,7 @@ const Session = z.object({
   kind: z.literal('session'),
   user: Person,
   command: z.string().max(131_000).optional(),
-  /** Runs in place of `command`. A container of release 0.3.0 ignores it. */
+  /** Runs in place of `command`. */
   subsystem: z.literal('sftp').optional(),
   env: z.record(z.string(), z.string()),
   terminal: z.object({ rows: z.int(), columns: z.int() }).optional(),
@@ -35,7 +35,7 @@ const Session = z.object({
 export const StreamTarget = z.discriminatedUnion('kind', [
   /** The task that listens on the port; the person's login task is tried first. */
   z.object({ kind: z.literal('port'), port: Port, user: Person }),
-  /** As `port.connect` chooses the task. A container up to release 0.3.0 refuses this kind. */
+  /** As `port.connect` chooses the task. */
   z.object({ kind: z.literal('forward'), port: Port, pid: z.int().optional() }),
   /** Another host, from the person's login task and so within the DRVM's network grants. */
   z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),

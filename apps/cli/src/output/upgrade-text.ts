@@ -1,10 +1,11 @@
-import type {
-  MaintenanceOutcome,
-  NodeView,
-  OperationView,
-  UpgradeNodeView,
-  UpgradePlanView,
-  UpgradeRestartView,
+import {
+  isTooOld,
+  type MaintenanceOutcome,
+  type NodeView,
+  type OperationView,
+  type UpgradeNodeView,
+  type UpgradePlanView,
+  type UpgradeRestartView,
 } from '@drvs/contracts';
 import { renderDrained, renderRestored } from './plan-text.js';
 import { renderTable } from './table.js';
@@ -41,7 +42,14 @@ export function renderUpgradePlan(plan: UpgradePlanView): string {
     return `The API runs ${version}, and no agent or container is older.\n`;
   const table = renderTable(
     ['NODE', 'STATE', 'VERSION', 'PLAN'],
-    nodes.map((node) => [node.name, node.state, versionsOf(node), ACTIONS[node.action]]),
+    nodes.map((node) => [
+      node.name,
+      node.state,
+      versionsOf(node),
+      isTooOld(node.agentVersion, version)
+        ? `too old for a rolling upgrade: stop its containers, and install ${version}`
+        : ACTIONS[node.action],
+    ]),
   );
   const restartsPart = restarts.length > 0 ? [renderRestarts(restarts)] : [];
   return [`The API runs ${version}.\n`, table, ...restartsPart, ...nextStep(plan)].join('\n');

@@ -12,7 +12,7 @@ import { backupPrograms } from './backup-programs.js';
 import type { DataFolder, StackFile } from './data-folder.js';
 import { exposureVariables } from './exposure.js';
 import { localPowerSocket } from './local-power.js';
-import { longestGuestStopMs, startedDrvmFolders } from './node-containers.js';
+import { longestGuestStopMs, runningContainersOf, startedDrvmFolders } from './node-containers.js';
 import {
   asUser,
   databaseUrl,
@@ -149,6 +149,12 @@ const API_FLAGS = process.versions.node.startsWith('24.')
   ? ['--external-memory-accounted-in-global-limit']
   : [];
 
+/** `down` ends the containers without telling the API, so its database records them as running. */
+const stoppedNodes = ({ stack, folder, env }: StackSettings): string[] =>
+  stack.nodes
+    .flatMap(({ name }) => (runningContainersOf(folder.node(name)).length === 0 ? name : []))
+    .concat(env.DRVS_STOPPED_NODES || []);
+
 function apiPart(settings: StackSettings): Part {
   const { stack, folder, root } = settings;
   return {
@@ -185,6 +191,7 @@ function apiPart(settings: StackSettings): Part {
           DRVS_SECRET_FILE: folder.apiSecretFile,
           DRVS_BOOTSTRAP_FILE: folder.bootstrapFile,
           DRVS_LOCAL_POWER: localPowerSocket(folder),
+          DRVS_STOPPED_NODES: stoppedNodes(settings).join(','),
         }),
       };
     },

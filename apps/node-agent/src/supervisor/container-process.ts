@@ -1,16 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  type ContainerSpec,
-  DrvsError,
-  hasOldProcessFormat,
-  type SuspendParams,
-  SuspendResult,
-} from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type SuspendParams, SuspendResult } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { bootId, isAlive, type ProcessIdentity, signal } from '@drvs/dvos/host';
-import { AGENT_VERSION, installedVersion } from '../version.js';
+import { installedVersion } from '../version.js';
 import type { Confinement } from './confinement.js';
 import { ContainerLink, type ContainerStatus } from './container-link.js';
 import { logTail, rotateLog } from './container-log.js';
@@ -341,21 +335,14 @@ export class ContainerProcess {
     return `the kernel killed it for exceeding its ${this.spec().limits.memoryMiB} MiB of memory`;
   }
 
-  openLink({ uid, version }: Running): Promise<ContainerLink> {
+  openLink({ uid }: Running): Promise<ContainerLink> {
     const services = this.confinement.slice()?.services;
-    const hooks = hasOldProcessFormat(version)
-      ? { ...this.settings.hooks, instrument: () => this.#refuseNewProgram(version) }
-      : this.settings.hooks;
-    return ContainerLink.open(this.store.folder.socket, this.store.drvmId, uid, hooks, services);
-  }
-
-  /** The container could not run what this agent's loader makes. */
-  #refuseNewProgram(version: string): never {
-    const { drvmName } = this.spec();
-    throw new DrvsError(
-      'StateConflict',
-      `${drvmName} still runs DRVS ${version} on a node that has ${AGENT_VERSION}, and can start only programs that it has run there before`,
-      { hint: `Stop and start it: drvs drvm stop ${drvmName}, then drvs drvm start ${drvmName}` },
+    return ContainerLink.open(
+      this.store.folder.socket,
+      this.store.drvmId,
+      uid,
+      this.settings.hooks,
+      services,
     );
   }
 }

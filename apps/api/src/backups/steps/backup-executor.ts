@@ -157,9 +157,8 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const whole: About = { ...about, drvm: definition };
     if (step.work.finalFor !== undefined)
       whole.runs = await this.runs.store(await step.primary(), drvm.dvos, restic, whole);
-    const manifest =
-      capabilitiesOf(drvm.dvos).slurmJobs && (await backUpChanges(step, this.catalog, restic, whole, warn));
-    if (manifest) await this.catalog.add([manifest]);
+    if (capabilitiesOf(drvm.dvos).slurmJobs)
+      await this.catalog.add([await backUpChanges(step, this.catalog, restic, whole, warn)]);
     else await exportFiles(await step.primary(), this.#writer(step, restic, whole), warn);
   }
 

@@ -1,6 +1,6 @@
 /** Reads the queue and the changed files of a `linux` DRVM. After an interruption, it continues on the primary of that time. */
 import { randomUUID } from 'node:crypto';
-import { type ArchivePiece, DrvsError, type ExportPosition, MAX_OPEN_LINKS } from '@drvs/contracts';
+import { type ArchivePiece, type ExportPosition, MAX_OPEN_LINKS } from '@drvs/contracts';
 import type { PreviousFiles } from '../repository/incremental/previous-files.js';
 import type { Change, ChangeSource } from '../repository/incremental/write-changes.js';
 import { isLastPiece } from '../repository/tar.js';
@@ -14,8 +14,6 @@ export type Reconnect = (error: unknown, begin: (primary: Primary) => Promise<vo
 export class ChangeExport implements ChangeSource, AsyncDisposable {
   estimatedBytes = 0;
   readBytes = 0;
-  /** False if the primary is of a release that only exports all files. */
-  isIncremental = false;
   #reader!: ExportReader;
   #position: ExportPosition = {};
   #written: ReadonlySet<string> | undefined;
@@ -42,9 +40,8 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
       { signal, timeoutMs: CALL_TIMEOUT_MS },
     );
     this.estimatedBytes = result.bytes;
-    this.isIncremental = result.isIncremental === true;
     // After the export has begun, and before it reads: a later write gives its file a later time.
-    if (this.isIncremental) this.#written = await this.findWritten();
+    this.#written = await this.findWritten();
   }
 
   async *queue(): AsyncGenerator<{ page: string; jobs: number }> {
@@ -86,7 +83,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   }
 
   async #resuming<T>(call: (reader: ExportReader) => Promise<T>): Promise<T> {
-    for (let reconnect: Reconnect | undefined; this.isIncremental; ) {
+    for (let reconnect: Reconnect | undefined; ; ) {
       try {
         return await call(this.#reader);
       } catch (error) {
@@ -94,7 +91,6 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
         await reconnect(error, (primary) => this.begin(primary));
       }
     }
-    throw new DrvsError('ContainerUnreachable', 'the DRVM’s primary moved to a node of an earlier release');
   }
 
   /** A file gets a new stamp only if nobody can have been writing to it. A primary of 0.5 does not say which file it is. */

@@ -25,16 +25,15 @@ export const stoppedDuringBackup = (name: string): DrvsError =>
     hint: msg`Run \`drvs backup create ${name}\` again.`,
   });
 
-/** @returns undefined if the primary is of a release that only exports all files */
 export async function backUpChanges(
   step: BackupStep,
   catalog: BackupCatalog,
   restic: Restic,
   about: About,
   warn: (text: string) => void,
-): Promise<Manifest | undefined> {
+): Promise<Manifest> {
   const startedAt = new Date();
-  const write = async (parent: Manifest | undefined): Promise<Manifest | undefined> => {
+  const write = async (parent: Manifest | undefined): Promise<Manifest> => {
     await using source = new ChangeExport(
       () => outage(step, about, startedAt),
       () => findWritten(step),
@@ -45,7 +44,6 @@ export async function backUpChanges(
       if (!REFUSALS.includes(DrvsError.from(error).code)) throw error;
       return outage(step, about, startedAt)(error, (primary) => source.begin(primary));
     });
-    if (!source.isIncremental) return undefined;
     return await writeChanges(restic, about, parent, source, step.storeProgress());
   };
   try {

@@ -68,7 +68,6 @@ export class BurnIn extends RecurringService {
       items = await checkNow(link, CHECK_WITHIN_MS);
     } catch (error) {
       if (link.peer.isClosed) throw error;
-      // An agent of an older version does not know the check; one that takes too long is not sound.
       const { message } = DrvsError.from(error);
       items = [{ name: 'cpu', passed: false, detail: `the check could not run: ${message}`, figures: {} }];
     }

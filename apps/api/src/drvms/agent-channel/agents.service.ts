@@ -178,20 +178,20 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
 
   /** @throws DrvsError for an unknown credential, or an agent of a release that the API does not work with */
   async #admit(request: IncomingMessage): Promise<{ id: string; name: string }> {
-    const { inventory, ...node } = await this.#nodeOf(request);
+    const node = await this.#nodeOf(request);
     const version = String(request.headers[AGENT_VERSION_HEADER] ?? FIRST_RELEASE);
     if (!isVersion(version)) throw new DrvsError('InvalidInput', "the agent's version is malformed");
-    const refusal = versionRefusal(node.name, version, this.config.version, inventory);
+    const refusal = versionRefusal(node.name, version, this.config.version);
     if (refusal === null) return node;
     await this.reports.refused(node, version, refusal);
     throw refusal;
   }
 
-  async #nodeOf(request: IncomingMessage): Promise<{ id: string; name: string; inventory: unknown }> {
+  async #nodeOf(request: IncomingMessage): Promise<{ id: string; name: string }> {
     const credential = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '';
     const node = await this.database.unrestricted.node.findUnique({
       where: { credentialHash: sha256(credential) },
-      select: { id: true, name: true, inventory: true },
+      select: { id: true, name: true },
     });
     if (node) return node;
     throw new DrvsError('NotAuthenticated', 'The credential does not belong to any node', {

@@ -6,7 +6,6 @@ import {
   DrvsError,
   type EnvironmentPlanView,
   type EnvironmentView,
-  isOfPip,
   msg,
   type OperationView,
   type Page,
@@ -61,8 +60,6 @@ const MAX_IN_PROGRESS = 4;
 /** Earlier versions are kept, because tasks, queued jobs and virtual environments in /home may refer to them. */
 const MAX_VERSIONS = 100;
 const MAX_NAMED = 10;
-const SINCE_RELEASE = '0.4.0';
-const PIP_SINCE_RELEASE = '0.5.0';
 const HASHES_SINCE_RELEASE = '0.6.0';
 
 type NewBuild = Pick<EnvironmentBuild, 'name' | 'tenant' | 'courseId' | 'exact'> & {
@@ -199,18 +196,6 @@ export class EnvironmentsService {
     const { name, tenant } = build;
     const { packages, hashes, pipOptions } = requestedParts(list.packages.map(({ spec }) => spec));
     const [kind, subject, tenantId] = ['environment.build', `environment/${name}`, tenant.id] as const;
-    // An earlier release would start tasks without the environment.
-    await requireLinuxRelease(
-      this.database.unrestricted,
-      SINCE_RELEASE,
-      (old) => msg`${old} runs a release without software environments`,
-    );
-    if ((build.exact ?? packages).some((spec) => isOfPip(spec) || channelOf(spec)))
-      await requireLinuxRelease(
-        this.database.unrestricted,
-        PIP_SINCE_RELEASE,
-        (old) => msg`${old} runs a release that installs only packages of conda-forge`,
-      );
     if (Object.keys(hashes).length + pipOptions.length > 0)
       await requireLinuxRelease(
         this.database.unrestricted,

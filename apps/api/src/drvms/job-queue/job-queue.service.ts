@@ -10,6 +10,7 @@ import {
   type JobUsage,
   type Page,
   type RpcCallOptions,
+  requireFeature,
   type SubmitJob,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -18,7 +19,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
-import { requireQueue } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { ASK_FOR_MS, submitOnce } from '../processes/submit-once.js';
 import type { DrvmRow } from '../state/drvm-view.js';
@@ -124,14 +124,14 @@ export class JobQueueService {
   async #toRead(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'process:read');
     const found = await this.primary.find(actor, drvm, 'view');
-    requireQueue(found);
+    requireFeature(found.dvos, 'slurmJobs');
     return found;
   }
 
   async #toChange(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'process:write');
     const found = await this.primary.use(actor, drvm, 'use');
-    requireQueue(found);
+    requireFeature(found.dvos, 'slurmJobs');
     return found;
   }
 }

@@ -8,7 +8,7 @@ import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 /** The output of its `start` step. */
 export const PROVISIONED = 'provisioned';
 
-/** @returns false if containers must start: several slices prove that they share one pool, and an agent of 0.2.0 knows no other way */
+/** @returns false if containers must start: several slices prove that they share one pool */
 export async function provision(
   links: AgentLinks,
   { kind, slices: [slice, other] }: OperationContext,

@@ -113,7 +113,7 @@ export class AccountsService {
   ): Promise<AccountView> {
     requirePermission(actor, 'process:write');
     const drvm = await this.primary.find(actor, reference, 'manage');
-    await requireDiskLimits(this.database.unrestricted, drvm);
+    requireDiskLimits(drvm);
     const { result } = await this.audit.around(
       actor,
       'account.limit',

@@ -1,11 +1,10 @@
 import { DiskPolicy, DrvsError, msg, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, Transaction } from '../../platform/database/database.js';
+import { Database } from '../../platform/database/database.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
 import { DrvmRow } from '../state/drvm-view.js';
@@ -31,8 +30,8 @@ export class DiskPolicyService {
     requirePermission(actor, 'process:write');
     const drvm = await this.primary.find(actor, reference, 'manage');
     const { id, name, tenantId, slices } = drvm;
+    requireDiskLimits(drvm);
     await this.database.system(async (tx) => {
-      await requireDiskLimits(tx, drvm);
       await requireNotQuarantined(tx, id);
       await setPeopleSetting(tx, id, 'personalDiskMiB', policy.defaultLimitMiB ?? undefined);
       await this.audit.append(tx, actor, 'account.limit', `drvm/${name}`, tenantId, policy);
@@ -42,15 +41,11 @@ export class DiskPolicyService {
   }
 }
 
-/** An earlier release would ignore a limit, or drop it. @throws DrvsError */
-export async function requireDiskLimits(
-  tx: Pick<Transaction, 'node'>,
-  { name, dvos, request }: DrvmRow,
-): Promise<void> {
+/** @throws DrvsError unless the DRVM has an account for each person */
+export function requireDiskLimits({ name, dvos, request }: DrvmRow): void {
   requireFeature(dvos, 'slurmJobs');
   if (!peopleSettingsOf(request).accounts)
     throw new DrvsError('StateConflict', msg`the people of ${name} share one account, which owns all files`, {
       hint: 'Give it personal accounts first (`drvs account convert`).',
     });
-  await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without disk limits per person`);
 }

@@ -1,6 +1,5 @@
-import { DrvsError, msg, QueuePolicy, requireFeature } from '@drvs/contracts';
+import { DrvsError, QueuePolicy, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -52,15 +51,6 @@ export class JobPolicyService {
         ...(licenses.length > 0 && { licenses }),
       };
       requireConsistent(policy);
-      await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without queue policies`);
-      if (gpusOnlyInJobs)
-        await requireLinuxRelease(
-          tx,
-          '0.5.0',
-          (old) => msg`${old} runs a release that gives GPUs to all tasks`,
-        );
-      if (policy.recallSeconds)
-        await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without preemptible jobs`);
       await setPeopleSetting(tx, id, 'jobPolicy', Object.keys(policy).length > 0 ? policy : undefined);
       await this.audit.append(tx, actor, 'job.policy', `drvm/${name}`, tenantId, policy);
       return policy;

@@ -12,7 +12,6 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -54,7 +53,6 @@ export class ProjectsService {
     const drvm = await this.#toChange(actor, reference);
     const { name } = z.object({ name: ProjectName }).parse({ name: project });
     const projects = await this.#change(drvm, async (tx, all) => {
-      await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without projects`);
       const before = all.find((each) => each.name === name);
       if (before && isNew)
         throw new DrvsError('AlreadyExists', msg`there is a project named ${name}`, { field: 'name' });

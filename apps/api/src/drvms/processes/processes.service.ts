@@ -11,6 +11,7 @@ import {
   type OperationView,
   PRE_COPY_TRAIT,
   type ProcessRow,
+  requireFeature,
   type StartProcess,
   TASK_PRE_COPY_FROM_MIB,
 } from '@drvs/contracts';
@@ -31,13 +32,7 @@ import { learnedPauseCosts } from '../state/pause-costs.js';
 import { personOf, submitterIdOf } from '../state/person.js';
 import { checkStart, isQueued } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
-import {
-  closedNodes,
-  nodesToAvoid,
-  requireCurrentContainers,
-  requireOpen,
-  requireQueue,
-} from './open-nodes.js';
+import { closedNodes, nodesToAvoid, requireOpen } from './open-nodes.js';
 import { PrimaryService } from './primary.service.js';
 import { submitOnce } from './submit-once.js';
 
@@ -112,11 +107,8 @@ export class ProcessesService {
     const found = await this.primary.use(actor, drvm, 'use');
     checkStart(request, found.dvos);
     const replicate = request.replicate ?? found.replicate;
-    if (replicate) {
-      requireReplicas(found);
-      requireCurrentContainers(found);
-    }
-    if (isQueued(request)) requireQueue(found);
+    if (replicate) requireReplicas(found);
+    if (isQueued(request)) requireFeature(found.dvos, 'slurmJobs');
     if (request.node !== null) requireOpen(closedNodes(found), request.node, 'node');
     const params = {
       ...request,

@@ -11,7 +11,6 @@ import {
   type Project,
   QueuePolicy,
 } from '@drvs/contracts';
-import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
 import { type Actor } from '../../platform/access/actor.js';
@@ -49,7 +48,7 @@ export async function setPeopleSetting(
   await sliceRepository.renewSpecsOfDrvm(tx, id);
 }
 
-/** An earlier release would run all tasks as one user. @throws DrvsError */
+/** @throws DrvsError */
 export async function requireAccounts(
   tx: Pick<Transaction, 'node'>,
   actor: Actor,
@@ -62,7 +61,6 @@ export async function requireAccounts(
       field: 'accounts',
       hint: 'Only linux DRVMs can.',
     });
-  await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without personal accounts`);
   await refuseMooseFs(tx, Array.isArray(nodes) ? nodes : undefined);
 }
 

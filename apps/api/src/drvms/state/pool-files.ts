@@ -44,7 +44,7 @@ export class PoolFiles {
     private readonly links: AgentLinks,
   ) {}
 
-  /** @returns null if it has no pool, or no agent can serve it: one of 0.2.0 cannot */
+  /** @returns null if it has no pool, or no agent can serve it */
   async open(drvm: DrvmRow): Promise<FileCall | null> {
     const { id: drvmId, dvos } = drvm;
     const { filesRoot } = capabilitiesOf(dvos);

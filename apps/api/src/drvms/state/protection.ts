@@ -8,7 +8,7 @@ import { vmSpecOf } from './vm-spec.js';
 export const ReplicaReport = z.object({
   epoch: z.int(),
   inSync: z.array(z.int()),
-  /** Containers of the previous release report none. */
+  /** Absent from reports that 0.1.0 stored. */
   quorum: Quorum.optional(),
   /** Why its latest attempt to make a replica failed. */
   error: z.string(),

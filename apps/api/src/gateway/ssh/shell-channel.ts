@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
-import { APPLICATIONS_FOLDER, DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
+import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
 import { toClientError } from '../client-error.js';
 import { DrvmLink, hasStopped } from '../drvm-link.js';
@@ -33,16 +33,6 @@ interface Program {
   command?: string;
   subsystem?: 'sftp';
 }
-
-/** Only a container of release 0.3.0 runs the command, during a rolling upgrade. It cannot install a server. */
-const SFTP: Program = {
-  subsystem: 'sftp',
-  command: `for d in ${APPLICATIONS_FOLDER}/sftp-*; do
-  [ ! -d $d ] || LD_PRELOAD=$d/preload.so exec $d/ld.so --library-path $d $d/sftp-server -e
-done
-for server in /usr/lib*/*ssh/sftp-server; do [ ! -x $server ] || exec $server -e; done
-echo 'drvs: SFTP works again once the node of this DRVM is upgraded. Until then, use rsync or drvs cp.' >&2; exit 127`,
-};
 
 interface Options {
   destination: Promise<Destination>;
@@ -96,7 +86,7 @@ export class ShellChannel {
     session.on('subsystem', (accept, reject, { name }) => {
       if (name !== 'sftp') return reject?.();
       this.#terminal = undefined;
-      void this.#serve(accept(), SFTP);
+      void this.#serve(accept(), { subsystem: 'sftp' });
     });
   }
 
@@ -139,7 +129,7 @@ export class ShellChannel {
     const destination = await this.o.destination;
     const { link } = destination;
     await this.#wake(link, channel);
-    const agent = this.#wantsAgent && program !== SFTP && (await this.o.forwardAgent());
+    const agent = this.#wantsAgent && !program.subsystem && (await this.o.forwardAgent());
     if (agent) env.SSH_AUTH_SOCK = agent;
     signal.throwIfAborted();
     const terminal = this.#terminal;
@@ -152,7 +142,7 @@ export class ShellChannel {
     signal.throwIfAborted();
     if (this.#terminal && this.#terminal !== terminal)
       this.#control(LoginFrame.resize, [this.#terminal.rows, this.#terminal.columns]);
-    sendInput(link, program === SFTP ? this.#withinDiskLimit(link, channel, stream) : channel, stream);
+    sendInput(link, program.subsystem ? this.#withinDiskLimit(link, channel, stream) : channel, stream);
     for await (const { type, body } of loginFrames(stream)) {
       if (type === LoginFrame.exit) return body.readUInt32BE();
       // A clock on a terminal is nobody, but a command's output may be a download.

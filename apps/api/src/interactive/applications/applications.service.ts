@@ -14,7 +14,6 @@ import {
 } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { submitterIdOf } from '../../drvms/state/person.js';
 import { TICKET_PATH } from '../../gateway/applications/hosts.js';
 import { DrvmLink } from '../../gateway/drvm-link.js';
@@ -99,7 +98,7 @@ export class ApplicationsService {
     const link = new DrvmLink(use, new AbortController().signal);
     const name = portOrName(application);
     const definition = typeof name === 'string' ? await this.#definitionOf(use, name) : undefined;
-    if (job) await this.#requireQueue(use, name);
+    if (job) this.#requireQueue(use, name);
     const { id: drvmId, tenantId } = use.row;
     const { origin, host } = await this.database.system((tx) =>
       originOf(tx, this.config.applicationsUrl, this.#entranceFor(portalUrl), drvmId, application),
@@ -143,17 +142,12 @@ export class ApplicationsService {
     });
   }
 
-  async #requireQueue({ row }: DrvmUse, name: string | number): Promise<void> {
+  #requireQueue({ row }: DrvmUse, name: string | number): void {
     requireFeature(row.dvos, 'slurmJobs');
     if (typeof name === 'number')
       throw new DrvsError('InvalidInput', 'a port cannot be started as a job', {
         hint: 'Submit your server with sbatch, and then open its port.',
       });
-    await requireLinuxRelease(
-      this.database.unrestricted,
-      '0.5.0',
-      (old) => msg`${old} runs a release without applications as jobs`,
-    );
   }
 
   async #start(

@@ -34,8 +34,8 @@ export interface TaskConnection {
 }
 
 /**
- * A stream outlasts a move of the primary. Where none can be opened, `port.connect` serves a guest without an agent or a
- * container of an earlier release, or reports the cause.
+ * A stream outlasts a move of the primary. Where none can be opened, `port.connect` serves a guest without an agent,
+ * or reports the cause.
  */
 export async function connectToTask(target: PortTarget, signal: AbortSignal): Promise<TaskConnection> {
   const { use, port, pid } = target;

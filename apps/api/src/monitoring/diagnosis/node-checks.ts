@@ -55,8 +55,8 @@ export async function checkNode(
   }
 }
 
-export function checkDownNode({ name, agentVersion, inventory }: CheckedNode, version: string): Verdicts {
-  const refusal = versionRefusal(name, agentVersion, version, inventory);
+export function checkDownNode({ name, agentVersion }: CheckedNode, version: string): Verdicts {
+  const refusal = versionRefusal(name, agentVersion, version);
   return refusal
     ? { agent: failed(refusal.texts.message, refusal.texts.hint!) }
     : agentIsDown(name, msg`it is down`);

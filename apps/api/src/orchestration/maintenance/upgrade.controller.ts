@@ -15,6 +15,7 @@ export class UpgradeController {
   @Endpoint({
     summary: "Show how the nodes would be upgraded to the API's version; nothing is changed",
     response: UpgradePlanView,
+    problems: ['StateConflict'],
   })
   plan(
     @CurrentActor() actor: Actor,

@@ -18,6 +18,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
+import { nameOldContainers } from '../../platform/database/upgrade-gate.js';
 import { clusterPlan } from '../plans/cluster-plan.js';
 import type { LiveNode } from '../plans/live-snapshot.js';
 import { LiveStates, type Observation } from '../plans/live-state.service.js';
@@ -41,10 +42,12 @@ export class Upgrades {
     @Inject(CONFIG) private readonly config: Config,
   ) {}
 
+  /** @throws DrvsError StateConflict if a node that is up runs containers that no rolling upgrade can replace */
   async plan(actor: Actor, allowUnprotected = false, suspend = false): Promise<UpgradePlanView> {
     requirePermission(actor, 'node:write');
     const { version } = this.config;
     const seen = await this.states.observe(actor);
+    await this.#requireNoOldContainers(seen);
     const policy = policyOf(await this.settings.kept());
     const nodes: UpgradeNodeView[] = [];
     const reasons = new Map<string, string>();
@@ -106,6 +109,36 @@ export class Upgrades {
         restarts: restarts.map(({ drvmId, drvm }) => ({ id: drvmId, name: drvm })),
       },
     });
+  }
+
+  async #requireNoOldContainers({ nodes, atMs }: Observation): Promise<void> {
+    const up = nodes.filter((node) => !['down', 'off'].includes(nodeState(node, node.slices.length, atMs)));
+    const slices = await this.database.unrestricted.slice.findMany({
+      where: { nodeId: { in: up.map(({ id }) => id) }, containerVersion: { not: null } },
+      select: {
+        containerVersion: true,
+        tenant: { select: { name: true } },
+        drvm: { select: { name: true } },
+        node: { select: { name: true } },
+      },
+      orderBy: [{ drvm: { name: 'asc' } }, { node: { name: 'asc' } }],
+    });
+    const containers = slices.map(({ tenant, drvm, node, containerVersion }) => ({
+      tenant: tenant.name,
+      drvm: drvm.name,
+      node: node.name,
+      version: containerVersion!,
+    }));
+    const { version } = this.config;
+    const names = nameOldContainers(containers, version);
+    if (!names) return;
+    throw new DrvsError(
+      'StateConflict',
+      msg`these DRVMs run containers that are too old for ${version}: ${names}`,
+      {
+        hint: 'Nothing was changed. Stop or restart them, which keeps their files, and run the upgrade again.',
+      },
+    );
   }
 
   /** The latest upgrade, if it runs, or if it failed at a node that is still cordoned. */

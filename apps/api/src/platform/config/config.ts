@@ -61,6 +61,8 @@ const Environment = z.object({
   /** Written at the first start: the first administrator, a token, enrolment tokens. */
   DRVS_BOOTSTRAP_FILE: z.string().optional(),
   DRVS_BOOTSTRAP_NODES: z.coerce.number().int().min(0).max(1000).default(0),
+  /** Comma-separated nodes that run no container, whatever the database last recorded. Only an upgrade reads it. */
+  DRVS_STOPPED_NODES: z.string().optional(),
   /** Connections to the database at most. */
   DRVS_DATABASE_POOL: z.coerce.number().int().min(2).max(500).default(20),
   /** How long the use of CPU by processes is measured before a plan. */
@@ -109,6 +111,7 @@ export interface Config {
   secretFile: string;
   bootstrapFile: string | null;
   bootstrapNodes: number;
+  stoppedNodes: string[];
   databasePool: number;
   measureMs: number;
   trustProxy: boolean;
@@ -186,6 +189,7 @@ function configOf(env: z.infer<typeof Environment>): Config {
     secretFile: env.DRVS_SECRET_FILE ?? join(env.DRVS_DATA, 'secret'),
     bootstrapFile: env.DRVS_BOOTSTRAP_FILE ?? null,
     bootstrapNodes: env.DRVS_BOOTSTRAP_NODES,
+    stoppedNodes: env.DRVS_STOPPED_NODES?.split(',').map((name) => name.trim()) ?? [],
     databasePool: env.DRVS_DATABASE_POOL,
     measureMs: env.DRVS_MEASURE_MS,
     trustProxy: env.DRVS_TRUST_PROXY !== 'false',

@@ -35,10 +35,15 @@ async function migrationsIn(folder: string): Promise<{ name: string; sql: string
 /**
  * Brings the database to the newest migration; several processes may call it at once. Each migration is one
  * transaction, recorded in Prisma's own table, so that `prisma migrate deploy` goes on from here and the other way.
+ * @param beforeUpgrade may refuse the upgrade of an existing database, which is then unchanged
  * @returns the names of the migrations that were applied now.
  * @throws DrvsError StateConflict when the database is newer than the program, or an applied migration was edited.
  */
-export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): Promise<string[]> {
+export async function migrate(
+  databaseUrl: string,
+  folder = MIGRATIONS_FOLDER,
+  beforeUpgrade?: (client: pg.Client) => Promise<void>,
+): Promise<string[]> {
   const wanted = await migrationsIn(folder);
   const client = new pg.Client({ connectionString: databaseUrl, connectionTimeoutMillis: 10_000 });
   client.on('error', () => undefined);
@@ -74,6 +79,7 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
     );
     const applied = new Map(rows.map((row) => [row.migration_name, row]));
     for (const row of rows) refuseForeign(row, wanted);
+    if (applied.size > 0 && applied.size < wanted.length) await beforeUpgrade?.(client);
     // Before the new migrations too: they name the role and may alter its policies.
     await repairAccess(
       client,

@@ -30,11 +30,20 @@ const CANCEL_OPERATIONS = `
   UPDATE operation SET cancel_requested_at = coalesce(cancel_requested_at, now())
     WHERE ${UNFINISHED} AND kind IN ('plan.apply', 'node.power-off', 'node.maintain')`;
 
+const IS_FROM_DUMP = 'table_oid <> tableoid OR written_by <> xmin';
+
+/** Works before the migrations too. A database of 0.1.0 has no marker. */
+export async function wasLoadedFromDump(client: pg.Client): Promise<boolean> {
+  const { rows } = await client.query(`SELECT to_regclass('restore_marker') AS marker`);
+  if (rows[0].marker === null) return false;
+  return Boolean((await client.query(`SELECT 1 FROM restore_marker WHERE ${IS_FROM_DUMP}`)).rowCount);
+}
+
 /** Makes a database that was loaded from a dump safe to run. It is called before the API does anything else. */
 export async function adjustAfterRestore(client: pg.Client): Promise<void> {
   await client.query('BEGIN');
   const { rowCount } = await client.query(
-    `UPDATE restore_marker SET table_oid = DEFAULT, written_by = DEFAULT WHERE table_oid <> tableoid OR written_by <> xmin`,
+    `UPDATE restore_marker SET table_oid = DEFAULT, written_by = DEFAULT WHERE ${IS_FROM_DUMP}`,
   );
   if (rowCount) {
     await client.query(SKIP_IDS, [SEQUENCES]);
