@@ -75,8 +75,10 @@ const OfTask = Checkpoint.extend({ task: TaskIdentity });
 const Parent = Checkpoint.extend({ stateBytes: Bytes });
 const Inodes = z.array(z.string().max(20)).max(MAX_COMPARED_FILES);
 const Done = z.object({});
-/** Path of the program that streams and verifies stored checkpoints. Agents up to 0.4.0 have none. */
-const Copier = z.string().optional();
+/** Path of the program that streams and verifies stored checkpoints. */
+const Copier = z.string();
+/** Sent as true, and read only by release 0.5.0, which without it falls back to a slower or less safe protocol. */
+export const FlagFor05 = z.boolean().optional();
 /** Of `TaskProfile.files`, the paths of those that the target needs from the source. */
 export const WantedFiles = z.array(z.string().max(4096)).max(MAX_COMPARED_FILES);
 
@@ -133,21 +135,17 @@ export const CheckpointServices = {
   /** Source: the private memory that the task has written since its latest pre-dump. */
   'checkpoint.measureDirty': { params: z.object({ task: TaskIdentity }), result: z.object({ bytes: Bytes }) },
   /**
-   * Source: saves the task. Unless `keepsRunning` it stays frozen, or ends if it holds file locks that an older target
-   * must take. Files of pages can be read while they grow. After an error the task needs `checkpoint.revert`; `details.pinned`
-   * then gives CRIU's reason, if it has refused.
+   * Source: saves the task. Unless `keepsRunning` it stays frozen. Files of pages can be read while they grow.
+   * After an error the task needs `checkpoint.revert`; `details.pinned` then gives CRIU's reason, if it has refused.
    */
   'checkpoint.dump': {
     params: OfTask.extend({
       keepsRunning: z.boolean(),
-      /** For a suspension: it stays frozen even if it holds file locks, and its checkpoint must pass a trial restore. */
+      /** For a suspension: its checkpoint must pass a trial restore. */
       keepsLocks: z.boolean().optional(),
-      /** For a move whose target restores with `defersLocks`, as no release up to 0.3.0 does. */
-      defersLocks: z.boolean().optional(),
-      /** For a move: the result of the target's `checkpoint.reserve`. */
-      keepsIdentity: z.boolean().optional(),
-      /** They are frozen by the time that its locks are freed. Otherwise a move with locks fails with `details.holdsLocks`. */
-      areOthersFrozen: z.boolean().optional(),
+      defersLocks: FlagFor05,
+      keepsIdentity: FlagFor05,
+      areOthersFrozen: FlagFor05,
       /** The task's latest pre-dump. Only the pages that were written since are saved. */
       parent: z.uuid().optional(),
       wantedFiles: WantedFiles.optional(),
@@ -175,10 +173,9 @@ export const CheckpointServices = {
     result: z.object({
       folder: z.string(),
       /** Set if the pages must stay in the pool: see `checkpoint.useStoredPages`. */
-      copier: Copier,
+      copier: Copier.optional(),
       wantedFiles: WantedFiles.optional(),
-      /** It keeps device numbers, start times and CPU time, as no release up to 0.4.0 does. */
-      keepsIdentity: z.boolean().optional(),
+      keepsIdentity: FlagFor05,
     }),
   },
   /** Target, optional: prepares the task's container before its files have arrived. */

@@ -178,7 +178,7 @@ export const SliceLayout = z.object({
 });
 export type SliceLayout = z.infer<typeof SliceLayout>;
 
-/** An owner is a host uid. Agents before 0.5.0 report none. */
+/** An owner is a host uid. */
 export const HomeMeasurement = z.object({
   usedBytes: z.number(),
   files: z.number().optional(),
@@ -196,7 +196,7 @@ export type ForeignFile = z.infer<typeof ForeignFile>;
 export const Braking = z.object({
   /** While calls have it, processes that write are stopped. When it rises, all processes are. */
   brake: z.int().min(0).optional(),
-  /** With personal accounts. It replaces `brake`, which agents before 0.5.0 still follow. */
+  /** With personal accounts. It replaces `brake`. */
   brakes: DiskBrakes.optional(),
 });
 export type Braking = z.infer<typeof Braking>;
@@ -207,7 +207,7 @@ const RoutedTasks = z
   .array(TaskIdentity.extend({ index: z.int().min(0), uid: TaskAccount.shape.uid.optional() }))
   .max(MAX_TASKS);
 const RoutesVersion = z.string().max(100);
-/** The version of the routes that the agent has now. Agents and supervisors before 0.5.0 return none. */
+/** The version of the routes that the agent has now. */
 const HeldRoutes = z.object({ version: RoutesVersion.optional() });
 
 /**

@@ -38,12 +38,9 @@ HOOK int cr_plugin_init(int stage) {
 }
 
 static bool inspect(pid_t init) {
-  /* An older target restores only the terminal data that CRIU has saved. */
-  bool takes_queues = !getenv("DRVS_OLDER_TARGET");
   FILE *facts = fopen(in_checkpoint("dump.facts"), "we");
   if (!facts || !list_processes(init) || !write_kernel_facts(facts) || !save_identity(facts)) return false;
-  if (!take_terminals(facts, takes_queues) || fclose(facts) != 0) return false;
-  if (!takes_queues) return true;
+  if (!take_terminals(facts, true) || fclose(facts) != 0) return false;
   FILE *image = fopen(in_checkpoint("images/terminals.img"), "we");
   return image && save_terminals(image) && fclose(image) == 0;
 }

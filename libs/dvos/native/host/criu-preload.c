@@ -144,7 +144,7 @@ static nlink_t count_silly_names(int fd) {
  * number, and the plugin opens the terminal again after the restore.
  */
 static bool is_disguised_terminal(int fd, const struct stat *status) {
-  if (!S_ISCHR(status->st_mode) || status->st_rdev != makedev(5, 0) || getenv("DRVS_OLDER_TARGET")) return false;
+  if (!S_ISCHR(status->st_mode) || status->st_rdev != makedev(5, 0)) return false;
   return strcmp(getenv("DRVS_STEP") ?: "", "dump") == 0 && ioctl(fd, TIOCGDEV, &(unsigned){0}) == 0;
 }
 

@@ -30,10 +30,9 @@ describe('routes', () => {
     agents = await times(4, newAgent);
     site.intercept = (index, method, params) => {
       if (!/route/i.test(method)) return undefined;
-      const { calls, table, isOld, isFailing } = agents[index];
+      const { calls, table, isFailing } = agents[index];
       if (isFailing) throw new Error('the agent is away');
       calls.push(`${method} ${params.tasks.length}`);
-      if (isOld) return table.replace({ tasks: params.tasks });
       return method === 'slice.route' ? table.replace(params) : table.change(params);
     };
     await site.open();
@@ -65,22 +64,19 @@ describe('routes', () => {
     expect(readFileSync(agents[3].hosts, 'utf8')).toContain(`${taskAddress(first.slot)} task-${first.pid} `);
   });
 
-  test('an agent that has restarted, has failed or is of an earlier release gets all routes', async () => {
+  test('an agent that has restarted or has failed gets all routes', async () => {
     jest.spyOn(console, 'error').mockImplementation(() => {});
     await open();
     await site.start(0);
     await expectAllCurrent();
     agents[1] = newAgent(1);
     agents[2].isFailing = true;
-    agents[3] = Object.assign(newAgent(3), { isOld: true });
-    await site.parts.nodes.join(3);
     await site.start(1);
     await site.parts.nodes.route();
     agents[2].isFailing = false;
     await expectAllCurrent();
     await site.start(2);
     await expectAllCurrent();
-    expect(agents[3].calls.join()).not.toContain('changeRoutes');
   });
 
   test('a new task is sent at once to its person’s nodes, and to all if its address was just another’s', async () => {
@@ -124,18 +120,18 @@ test('a list of 2,000 tasks with long commands fits in one response', async () =
   expect(Buffer.byteLength(JSON.stringify(rows))).toBeLessThan(MAX_HEADER_BYTES);
 });
 
-test('accounts are sent when they change, and every time to a slice of an earlier release', async () => {
+test('accounts are sent only when they change', async () => {
   site = new MockSlices({ nodes: 2, people: 2 });
   const counts = [];
   site.intercept = (index, method, { accounts }) => {
     if (method !== 'slice.hosts') return undefined;
     counts[index] = accounts?.length;
-    return index === 1 ? {} : undefined;
+    return undefined;
   };
   await site.open();
   site.disk.usedBytes++;
   await site.parts.nodes.sendSettings();
-  expect(counts).toEqual([undefined, 2]);
+  expect(counts).toEqual([undefined, undefined]);
   await site.start(2);
   expect(counts).toEqual([3, 3]);
 });

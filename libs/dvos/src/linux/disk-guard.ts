@@ -206,7 +206,6 @@ export class DiskGuard {
     if (round !== undefined && round === this.round) this.#escalate(round);
     if (this.#owners.isAnyoneOver) {
       const lists = this.#busyNodes().map((index) =>
-        // A node of an earlier release has no such method.
         within(NODE_WAIT_MS, callPeer(peers, index, 'home.foreignFiles', {})).catch(() => []),
       );
       this.#owners.tighten((await Promise.all(lists)).flatMap((list) => list ?? []));

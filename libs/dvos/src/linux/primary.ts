@@ -1,6 +1,6 @@
 /** The primary of a `linux` DRVM: the shared task system, with CRIU's moves and checkpoints, and the job queue. */
 
-import { DrvsError, msg, taskAddress } from '@drvs/contracts';
+import { taskAddress } from '@drvs/contracts';
 import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod, Result } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
@@ -20,7 +20,7 @@ import { DiskGuard } from './disk-guard.js';
 import { jobMethods } from './job-methods.js';
 import { Borrowing } from './jobs/borrowing.js';
 import { Callers } from './jobs/callers.js';
-import { isDisplaced, isRunning } from './jobs/job-record.js';
+import { isRunning } from './jobs/job-record.js';
 import { jobRow } from './jobs/job-row.js';
 import { JobSaves } from './jobs/job-save.js';
 import type { JobTable } from './jobs/job-table.js';
@@ -195,22 +195,6 @@ export class LinuxPrimary implements Primary {
       .alive()
       .filter(({ state, record }) => state !== 'lost' && [record.index, record.target].includes(index))
       .length;
-  }
-
-  async prepareMove(index: number): Promise<void> {
-    const { nodes, peers, spec } = this.system.parts;
-    const active = this.jobs.table.active();
-    if (active.length > 0) nodes.requireJobs(index);
-    // Saved jobs and projects came with the same release.
-    if (nodes.reportOf(index)?.jobs?.canSave) return;
-    const [node, hint] = [peers.nameOf(index), 'Finish the upgrade: drvs upgrade'];
-    if (active.some(isDisplaced))
-      throw new DrvsError('StateConflict', msg`${node} runs a release that cannot resume saved jobs`, {
-        hint,
-      });
-    // It would drop the hours that projects were charged.
-    if (spec().linux?.projects && nodes.reportOf(index))
-      throw new DrvsError('StateConflict', msg`${node} runs a release without projects`, { hint });
   }
 
   open(): Promise<void> {

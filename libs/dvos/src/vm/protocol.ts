@@ -1,6 +1,6 @@
 /** What the primary asks of a slice. The slice's supervisor passes the services on to its agent. */
 
-import { Accelerator, ApplicationName, LinuxServices, MAX_GUESTS } from '@drvs/contracts';
+import { Accelerator, ApplicationName, FlagFor05, LinuxServices, MAX_GUESTS } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** Never used twice, so a lender that was restarted cannot pass for the one that had the pages. */
@@ -13,17 +13,16 @@ const Done = z.object({});
 
 /** A command runs without privileges, and sees only the DRVM's own files, so the agent need not understand it. */
 export const VmServices = {
-  /** What a guest would boot with here. An agent of 0.3.0 omits the optional fields; emulation has no vendor or address limit. */
+  /** What a guest would boot with here. Emulation has no vendor or address limit. */
   'vm.describe': {
     params: z.object({ cpuFlags: z.array(z.string().max(50)).max(100).optional() }),
     result: z.object({
       accelerator: Accelerator,
       cpu: z.string(),
-      machines: z.array(z.string()).optional(),
+      machines: z.array(z.string()),
       vendor: z.string().optional(),
       addressBits: z.int().optional(),
-      /** It serves `vm.charge`. */
-      canGrow: z.boolean().optional(),
+      canGrow: FlagFor05,
     }),
   },
   /** The files of OVMF that make up a flash image, in their order. */

@@ -8,7 +8,7 @@ const FRESH_MS = 3_000;
 const MEASURE_TIMEOUT_MS = 2_000;
 
 export class ScratchSpace {
-  /** By node. A node of an earlier release does not say, and refuses a disk only at the job's start. */
+  /** By node. A node that has not responded yet refuses a disk only at the job's start. */
   readonly #rooms = new Map<string, PeerResult<'scratch.measure'>>();
   #measuring: Promise<unknown> | undefined;
   #fresh: Deadline | undefined;

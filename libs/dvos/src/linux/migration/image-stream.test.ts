@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { crc32 } from 'node:zlib';
 import { type CheckpointFile, LARGE_PROCESS_BYTES } from '@drvs/contracts';
 import { afterAll, expect, test } from '@jest/globals';
 import { ImageReceiver, sendImages } from './image-stream.js';
@@ -11,7 +10,8 @@ const scratch = mkdtempSync(join(tmpdir(), 'drvs-images-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 const newFolder = () => mkdtempSync(join(scratch, 'node-'));
 
-const checksum = crc32(Buffer.of(1));
+/** The GMAC of the one byte 1. */
+const checksum = 'T44ukC5ikTiVAasjFMk/wg==';
 const receiverIn = (folder: string) =>
   new ImageReceiver(folder, async ({ name, bytes }) => {
     appendFileSync(join(folder, name), '');
@@ -74,24 +74,17 @@ test('a chunk that has changed on its way is refused', async () => {
   ).rejects.toThrow('wrong checksum');
 });
 
-test.each([
-  { acceptsGmac: true, type: 'string' },
-  { acceptsGmac: undefined, type: 'number' },
-])(
-  'a target gets the checksum that it knows, and notices a flipped bit: %j',
-  async ({ acceptsGmac, type }) => {
-    const source = newFolder();
-    writeFileSync(join(source, 'state'), randomBytes(100));
-    const chunks = [];
-    const keep = async (header, body) => void chunks.push({ header, body: Buffer.from(body) });
-    await sendImages(source, Promise.resolve([{ name: 'state', bytes: 100 }]), keep, acceptsGmac);
-    const [{ header, body }] = chunks;
-    expect(typeof header.checksum).toBe(type);
-    using receiver = receiverIn(newFolder());
-    await expect(receiver.write(header, body.with(50, body[50] ^ 1))).rejects.toThrow('wrong checksum');
-    await receiver.write(header, body);
-  },
-);
+test('a target notices a flipped bit', async () => {
+  const source = newFolder();
+  writeFileSync(join(source, 'state'), randomBytes(100));
+  const chunks = [];
+  const keep = async (header, body) => void chunks.push({ header, body: Buffer.from(body) });
+  await sendImages(source, Promise.resolve([{ name: 'state', bytes: 100 }]), keep);
+  const [{ header, body }] = chunks;
+  using receiver = receiverIn(newFolder());
+  await expect(receiver.write(header, body.with(50, body[50] ^ 1))).rejects.toThrow('wrong checksum');
+  await receiver.write(header, body);
+});
 
 test('a stream that differs from its final list is refused', async () => {
   using receiver = receiverIn(newFolder());

@@ -6,7 +6,6 @@
 import { createCipheriv } from 'node:crypto';
 import { closeSync, existsSync, openSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { crc32 } from 'node:zlib';
 import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg, SENT_FILE } from '@drvs/contracts';
 import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
@@ -21,7 +20,7 @@ const POLL_MS = 4;
 /** `bytes` is the size of the file so far. TLS does not cover the buffers on either side, and nothing else checks the pages. */
 const ChunkHeader = CheckpointFile.extend({
   offset: z.int().min(0),
-  checksum: z.union([z.uint32(), z.string()]),
+  checksum: z.string(),
 });
 export type SendChunk = (header: z.infer<typeof ChunkHeader>, body: Uint8Array) => Promise<void>;
 
@@ -43,7 +42,6 @@ export async function sendImages(
   folder: string,
   dump: Promise<CheckpointFile[]>,
   send: SendChunk,
-  acceptsGmac = false,
 ): Promise<CheckpointFile[]> {
   const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   const offsets = new Map<string, number>();
@@ -58,7 +56,7 @@ export async function sendImages(
         const length = readSync(fd, buffer, 0, Math.min(CHUNK_BYTES, bytes - offset), offset);
         if (length === 0) throw new Error(`${name} has shrunk`);
         const body = buffer.subarray(0, length);
-        await send({ name, bytes, offset, checksum: acceptsGmac ? gmac(body) : crc32(body) }, body);
+        await send({ name, bytes, offset, checksum: gmac(body) }, body);
         offset += length;
         const isDue = offset === bytes || offset % NOTE_EVERY_BYTES < length;
         if (isDumping && isStreamed && isDue) noteSent(folder, name, offset);
@@ -123,8 +121,7 @@ export class ImageReceiver implements Disposable {
     for (let done = 0; done < body.length; ) {
       done += writeSync(this.#open.fd, body, done, body.length - done, offset + done);
     }
-    if ((typeof checksum === 'string' ? gmac(body) : crc32(body)) !== checksum)
-      throw malformed(`${name} has a wrong checksum`);
+    if (gmac(body) !== checksum) throw malformed(`${name} has a wrong checksum`);
     file.written = end;
     this.#files.set(name, file);
   }

@@ -118,7 +118,6 @@ export class Migrations {
   /** The target's agent checks what tasks use now. Jobs may still grow into what they have reserved. */
   #requireUnreserved(task: Task, target: number): void {
     const { nodes, table } = this.deps;
-    if (task.record.reservation) nodes.requireJobs(target);
     const { name, memoryLimitBytes } = nodes.require(target);
     const there = table
       .alive()
@@ -158,7 +157,7 @@ export class Migrations {
         const failure = this.#settleFailure(task, attempt, outcome);
         const { details, message } = DrvsError.from(outcome.error);
         guard.learn(DrvsError.from(outcome.error));
-        // One round bounds the time. If it fails, for lack of room or on an older node, the task moves without it.
+        // One round bounds the time. If it fails, as for lack of room, the task moves without it.
         if (move.mode === 'pre-copy' && mayBeDueToPreCopy(outcome) && !attempt.isObsolete) {
           logFailure(`pre-copying task ${task.pid}`)(outcome.error);
           move.mode = 'stop-and-copy';

@@ -3,7 +3,6 @@
  *
  *     cause                       who                                          when
  *     file locks                  its owner if the files are private, or all   from `retire` to `commit`
- *     file locks, an older node   all                                          the whole pause
  *     a missed inotify event      its owner for a watch in their home, or all  the whole pause of the next attempt
  */
 import { DrvsError } from '@drvs/contracts';
@@ -48,10 +47,9 @@ export class MoveGuard {
   }
 
   /** At the start of an attempt: waits until the freeze that it is likely to need is possible. */
-  async prepare({ holdsLocks, canFreezeLate }: Result<'migration.prepare'>): Promise<void> {
+  async prepare({ holdsLocks }: Result<'migration.prepare'>): Promise<void> {
     this.#frozen = undefined;
-    if (holdsLocks && !canFreezeLate) this.#forWholePause = { scope: EVERYONE, reason: LOCKS };
-    else if (holdsLocks && this.#contenders !== EVERYONE)
+    if (holdsLocks && this.#contenders !== EVERYONE)
       this.#contenders = (await this.#areLocksPrivate()) ? this.#owner : EVERYONE;
     const scope = this.#contenders === EVERYONE ? EVERYONE : (this.#forWholePause?.scope ?? this.#contenders);
     if (scope === undefined) return;
@@ -82,7 +80,6 @@ export class MoveGuard {
 
   /** Takes from the error of an attempt what the next one must freeze. */
   learn({ details }: DrvsError): void {
-    if (details?.holdsLocks === true) this.#forWholePause = { scope: EVERYONE, reason: LOCKS };
     if (details?.missesEvents !== true || this.#forWholePause?.scope === EVERYONE) return;
     const scope = details.isOwnWatch === true ? this.#owner : EVERYONE;
     this.#forWholePause = { scope, reason: 'the files that it watches' };

@@ -1,14 +1,17 @@
 /** What the primary asks of the slices to move, save and resume a task. `id` names one attempt on all nodes. */
-import { CheckpointFile, CheckpointServices, TaskIdentity, TaskProfile, WantedFiles } from '@drvs/contracts';
+import {
+  CheckpointFile,
+  CheckpointServices,
+  FlagFor05,
+  TaskIdentity,
+  TaskProfile,
+  WantedFiles,
+} from '@drvs/contracts';
 import { z } from 'zod';
 import { PeerMethods, peerProtocol } from '../../supervisor/slice/protocol.js';
 
 const Attempt = z.object({ id: z.uuid() });
 const OfTask = Attempt.extend({ task: TaskIdentity });
-/** With `defersLocks`, a task keeps its file locks at the source until `migration.retire`. Releases up to 0.3.0 ignore it. */
-const Deferring = Attempt.extend({ defersLocks: z.boolean().optional() });
-/** The target accepts a chunk's GMAC in place of its CRC-32. Releases up to 0.4.0 ignore it. */
-const acceptsGmac = z.boolean().optional();
 const Done = z.object({});
 
 const MigrationMethods = {
@@ -16,37 +19,41 @@ const MigrationMethods = {
   'migration.check': CheckpointServices['checkpoint.check'],
   'locks.listPrivate': CheckpointServices['locks.listPrivate'],
   'locks.findSharer': CheckpointServices['locks.findSharer'],
-  /** With `freezesLate`, a task with file locks is saved while others run. Releases up to 0.4.0 ignore it. */
   'migration.prepare': {
-    params: OfTask.extend({ mayStream: z.boolean().optional(), freezesLate: z.boolean().optional() }),
-    result: TaskProfile.extend({ canFreezeLate: z.boolean().optional() }),
+    params: OfTask.extend({ mayStream: z.boolean().optional(), freezesLate: FlagFor05 }),
+    result: TaskProfile.extend({ canFreezeLate: FlagFor05 }),
   },
   'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
   /**
    * After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`.
-   * If it returns `dirtyBytes`, both nodes can repeat that for the pages written since.
+   * Both nodes can repeat that for the `dirtyBytes` written since.
    */
   'migration.preCopy': {
     params: Attempt.extend({ source: z.int(), parent: z.uuid(), profile: TaskProfile }),
-    result: z.object({ bytes: z.number(), dirtyBytes: z.number().optional() }),
+    result: z.object({ bytes: z.number(), dirtyBytes: z.number() }),
   },
   /** Like `migration.send`, for that. */
   'migration.sendMemory': {
-    params: Attempt.extend({ parent: z.uuid(), expectedBytes: z.int().min(0).optional(), acceptsGmac }),
+    params: Attempt.extend({
+      parent: z.uuid(),
+      expectedBytes: z.int().min(0).optional(),
+      acceptsGmac: FlagFor05,
+    }),
     result: z.array(CheckpointFile),
   },
   'migration.measureDirty': { params: Attempt, result: CheckpointServices['checkpoint.measureDirty'].result },
-  /** The target fetches the task from `source`, restores it and holds it. */
+  /** The target fetches the task from `source`, restores it and holds it. The source keeps its file locks until `migration.retire`. */
   'migration.receive': {
-    params: Deferring.extend({ source: z.int() }),
+    params: Attempt.extend({ source: z.int(), defersLocks: FlagFor05 }),
     result: z.object({ bytes: z.number(), awaitsLocks: z.boolean().optional() }),
   },
   /** Target to source, which saves the task. Chunks: see image-stream.ts. */
   'migration.send': {
-    params: Deferring.extend({
+    params: Attempt.extend({
       wantedFiles: WantedFiles.optional(),
-      keepsIdentity: z.boolean().optional(),
-      acceptsGmac,
+      defersLocks: FlagFor05,
+      keepsIdentity: FlagFor05,
+      acceptsGmac: FlagFor05,
     }),
     result: z.array(CheckpointFile),
   },

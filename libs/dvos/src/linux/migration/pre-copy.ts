@@ -24,7 +24,7 @@ export async function preCopy(
     for (let profile = whole; ; ) {
       const parent = randomUUID();
       const copying = attempt.call(target, 'migration.preCopy', { source, parent, profile });
-      const { bytes, dirtyBytes = 0 } = await attempt.watch([source, target], copying, parent);
+      const { bytes, dirtyBytes } = await attempt.watch([source, target], copying, parent);
       sent.push(bytes);
       if (!isWorthRepeating(sent, dirtyBytes)) return sent;
       profile = { ...whole, bytes: dirtyBytes, largeProcessBytes: [] };

@@ -41,17 +41,13 @@ interface Attempt extends Checkpoint {
   isDiscarded?: boolean;
   /** When it was frozen. */
   holdsLocks?: boolean;
-  /** The source keeps the task's file locks until it retires its copy. */
-  defersLocks?: boolean;
-  /** The primary freezes other tasks only before `migration.retire`. */
-  freezesLate?: boolean;
+  /** In a move, the source keeps the task's file locks until it retires its copy. Other tasks are frozen only before that. */
+  isMove?: boolean;
   isRetiring?: boolean;
   /** The host's files of which the target has other versions. */
   wantedFiles?: string[];
   hasHostFiles?: boolean;
-  /** Whether the target's agent keeps device numbers, start times and CPU time. */
-  keepsIdentity?: boolean;
-  /** The agent's program for streamed-checkpoints.ts, if it has one. */
+  /** The agent's program for streamed-checkpoints.ts. A target has it only if the pages stay in the pool. */
   copier?: string;
   /** The pages are in the pool, and not in this node's memory. */
   usesStoredPages?: boolean;
@@ -91,7 +87,7 @@ export class SliceMigration {
     const { pid } = attempt.task;
     // Other slices thaw their tasks without waiting for this one to take its locks back.
     const hasFreedLocks =
-      attempt.profile !== undefined && this.#freezes.has(pid) && (attempt.isRetiring || !attempt.defersLocks);
+      attempt.profile !== undefined && this.#freezes.has(pid) && (attempt.isRetiring || !attempt.isMove);
     if (attempt.isHeld && (!mayResume || hasFreedLocks)) return void (await tasks.remove(pid));
     try {
       if (attempt.profile) await this.#revert(attempt);
@@ -115,26 +111,26 @@ export class SliceMigration {
   #serveMoves(): void {
     const { peers, agent } = this;
     servePeers(peers, 'migration.check', (params) => agent('checkpoint.check', params));
-    servePeers(peers, 'migration.prepare', async ({ id, task, mayStream, freezesLate }) => {
+    servePeers(peers, 'migration.prepare', async ({ id, task, mayStream }) => {
       const attempt = this.#begin(id, task);
       const { folder, profile, copier } = await this.#track(attempt, () =>
         agent('checkpoint.prepare', { id, task, mayStream, plansStore: !mayStream }),
       );
-      Object.assign(attempt, { folder, profile, copier, freezesLate });
+      Object.assign(attempt, { folder, profile, copier });
       return { ...profile, canFreezeLate: true };
     });
     servePeers(peers, 'migration.reserve', ({ id, task, profile }, _from, { signal }) =>
       this.#reserve(id, task, profile, signal),
     );
-    servePeers(peers, 'migration.receive', ({ id, source, defersLocks }) =>
-      this.#receive(Object.assign(this.#known(id), { defersLocks }), source),
+    servePeers(peers, 'migration.receive', ({ id, source }) =>
+      this.#receive(Object.assign(this.#known(id), { isMove: true }), source),
     );
-    servePeers(peers, 'migration.send', ({ id, acceptsGmac, ...options }, _from, context) =>
-      this.#send(Object.assign(this.#known(id), options), context, acceptsGmac),
+    servePeers(peers, 'migration.send', ({ id, wantedFiles }, _from, context) =>
+      this.#send(Object.assign(this.#known(id), { isMove: true, wantedFiles }), context),
     );
     servePeers(peers, 'migration.retire', ({ id }) => {
       const attempt = this.#known(id);
-      if (attempt.freezesLate && attempt.holdsLocks && !this.#freezes.has(attempt.task.pid))
+      if (attempt.isMove && attempt.holdsLocks && !this.#freezes.has(attempt.task.pid))
         throw new DrvsError(
           'MigrationFailed',
           'it holds a file lock that another task could take during the move',
@@ -172,14 +168,13 @@ export class SliceMigration {
       const room = { id: parent, profile: { ...profile, memoryBytes: 0, files: [] } };
       round.folder = (await this.#track(attempt, () => agent('checkpoint.reserve', room))).folder;
       const { bytes } = await this.#fetch(attempt, round, source, expectedBytes);
-      // A source of an earlier release does not know the request.
-      const dirty = await callPeer(peers, source, 'migration.measureDirty', { id }).catch(() => undefined);
-      return { bytes, dirtyBytes: dirty?.bytes };
+      const dirty = await callPeer(peers, source, 'migration.measureDirty', { id });
+      return { bytes, dirtyBytes: dirty.bytes };
     });
     servePeers(peers, 'migration.measureDirty', ({ id }) =>
       agent('checkpoint.measureDirty', { task: this.#known(id).task }),
     );
-    servePeers(peers, 'migration.sendMemory', async ({ id, parent, ...options }, _from, context) => {
+    servePeers(peers, 'migration.sendMemory', async ({ id, parent, expectedBytes }, _from, context) => {
       const attempt = this.#known(id);
       const params = { id: parent, task: attempt.task, parent: attempt.parents.at(-1)?.id };
       attempt.parents.push({ id: parent, folder: '', files: [] });
@@ -187,11 +182,11 @@ export class SliceMigration {
         agent('checkpoint.prepare', {
           ...params,
           mayStream: attempt.profile?.isStreamed,
-          expectedBytes: options.expectedBytes,
+          expectedBytes,
         }),
       );
       const dump = this.#track(attempt, async () => (await agent('checkpoint.preDump', params)).files);
-      return sendImages(folder, dump, chunksOf(attempt, context), options.acceptsGmac);
+      return sendImages(folder, dump, chunksOf(attempt, context));
     });
   }
 
@@ -220,7 +215,7 @@ export class SliceMigration {
       };
       if (attempt.usesStoredPages) await this.#streamed(attempt).commit(index);
       else await this.#stored.store(id, folder, index);
-      if (attempt.copier) await this.#streamed(attempt).verify(files);
+      await this.#streamed(attempt).verify(files);
       return {};
     });
     servePeers(peers, 'checkpoint.reserve', async ({ id, task, stored }, _from, { signal }) => {
@@ -238,11 +233,11 @@ export class SliceMigration {
   }
 
   async #dumpForPool(attempt: Attempt, keepsRunning: boolean): Promise<void> {
-    const { id, copier } = attempt;
+    const { id } = attempt;
     const { bytes, memoryBytes } = attempt.profile!;
     const plan = () => this.agent('checkpoint.planStore', { id, bytes, keepsRunning });
     const dump = () => this.#dump(attempt, keepsRunning, !keepsRunning);
-    const isStreamed = copier !== undefined && (await this.#track(attempt, plan)).isStreamed;
+    const { isStreamed } = await this.#track(attempt, plan);
     attempt.files = await (isStreamed ? this.#streamed(attempt).write(memoryBytes, dump) : dump());
     if (isStreamed) await this.#useStoredPages(attempt, id);
   }
@@ -317,10 +312,10 @@ export class SliceMigration {
     if (signal.aborted) await this.slice.tasks.remove(task.pid);
     const attempt = this.#begin(id, task);
     attempt.isHeld = true;
-    const { folder, copier, wantedFiles, keepsIdentity } = await this.#track(attempt, () =>
+    const { folder, copier, wantedFiles } = await this.#track(attempt, () =>
       this.agent('checkpoint.reserve', { id, profile, stateBytes }),
     );
-    Object.assign(attempt, { folder, copier, wantedFiles, keepsIdentity });
+    Object.assign(attempt, { folder, copier, wantedFiles });
     return {};
   }
 
@@ -333,11 +328,9 @@ export class SliceMigration {
       task,
       keepsRunning,
       keepsLocks,
-      defersLocks: attempt.defersLocks,
       wantedFiles: attempt.wantedFiles,
-      keepsIdentity: attempt.keepsIdentity,
       parent: attempt.parents.at(-1)?.id,
-      areOthersFrozen: this.#freezes.has(task.pid) || (attempt.freezesLate && attempt.defersLocks),
+      ...(attempt.isMove && { defersLocks: true, keepsIdentity: true, areOthersFrozen: true }),
     };
     const { files, holdsLocks, hasHostFiles } = await this.#track(attempt, () =>
       this.agent('checkpoint.dump', params),
@@ -346,8 +339,8 @@ export class SliceMigration {
     return files;
   }
 
-  #send(attempt: Attempt, context: RpcContext, acceptsGmac?: boolean): Promise<CheckpointFile[]> {
-    return sendImages(attempt.folder, this.#dump(attempt, false), chunksOf(attempt, context), acceptsGmac);
+  #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {
+    return sendImages(attempt.folder, this.#dump(attempt, false), chunksOf(attempt, context));
   }
 
   async #receive(attempt: Attempt, source: number): Promise<{ bytes: number; awaitsLocks?: boolean }> {
@@ -369,7 +362,7 @@ export class SliceMigration {
     expectedBytes?: number,
   ): Promise<{ bytes: number }> {
     const { peers } = this;
-    const { id, ended, defersLocks, wantedFiles, keepsIdentity } = attempt;
+    const { id, ended, wantedFiles } = attempt;
     using receiver = new ImageReceiver(checkpoint.folder, (file) =>
       this.#allocate(attempt, file, checkpoint.id),
     );
@@ -383,7 +376,7 @@ export class SliceMigration {
           peers,
           source,
           'migration.send',
-          { id, defersLocks, wantedFiles, keepsIdentity, acceptsGmac: true },
+          { id, wantedFiles, defersLocks: true, keepsIdentity: true, acceptsGmac: true },
           options,
         )
       : callPeer(
@@ -405,7 +398,7 @@ export class SliceMigration {
     attempt: Attempt,
     options: { isLate?: boolean; refusesChanges?: boolean } = {},
   ): Promise<{ awaitsLocks?: boolean; warning?: string }> {
-    const { task, parents, defersLocks } = attempt;
+    const { task, parents, isMove: defersLocks } = attempt;
     const ancestors = parents.map(stateOf);
     const parent = ancestors.pop();
     const params = { ...stateOf(attempt), task, parent, ancestors, defersLocks, ...options };

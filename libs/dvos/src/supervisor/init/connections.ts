@@ -24,7 +24,7 @@ export type RequestHandler = (fields: string[], signal: AbortSignal) => Promise<
 const State = z.object({
   nextId: z.int(),
   open: z.array(z.int()),
-  /** Also listed in `open`, so that a primary of 0.2.0 closes them. */
+  /** These are also listed in `open`. */
   resumable: z.array(z.tuple([z.int(), ResumableState])).optional(),
 });
 

@@ -1,6 +1,6 @@
 /** The primary's view of the slices and guests. Each gets tasks once it has joined; a slice must also prove that it sees the same pool. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { redirectTargetOf } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -27,16 +27,7 @@ interface Member {
 
 interface NodesDeps
   extends Basics<
-    | 'claim'
-    | 'peers'
-    | 'places'
-    | 'files'
-    | 'signal'
-    | 'superseded'
-    | 'isFrozen'
-    | 'frozenFor'
-    | 'people'
-    | 'brake'
+    'claim' | 'peers' | 'places' | 'files' | 'signal' | 'superseded' | 'frozenFor' | 'people' | 'brake'
   > {
   readonly table: TaskTable;
   readonly memory: PrimaryMemory;
@@ -105,14 +96,6 @@ export class Nodes {
     throw this.#members.get(index)?.failure ?? this.deps.places.unreachable(index);
   }
 
-  /** @throws DrvsError if its release would drop what it does not know of jobs */
-  requireJobs(index: number): void {
-    if (this.reportOf(index)?.jobs) return;
-    throw new DrvsError('StateConflict', msg`${this.deps.places.nameOf(index)} runs a release without jobs`, {
-      hint: 'Finish the upgrade: drvs upgrade',
-    });
-  }
-
   /** Resolves after the first attempt. Further ones follow until it succeeds or the session ends. */
   async join(index: number): Promise<void> {
     const member: Member = {};
@@ -136,14 +119,13 @@ export class Nodes {
   }
 
   async #join(index: number, member: Member, isCurrent: () => boolean): Promise<void> {
-    const { places, table, lose, claim, files, isFrozen, signal } = this.deps;
+    const { places, table, lose, claim, files, signal } = this.deps;
     const kept = table.alive().filter((task) => task.index === index && task.state !== 'lost');
     const moving = kept.filter(({ state, record }) => state === 'running' && record.target !== undefined);
     const params = {
       claim,
       keep: kept.map(({ pid }) => pid),
       resume: moving.map(({ pid }) => pid),
-      staysFrozen: isFrozen(),
       frozenFor: this.deps.frozenFor?.(),
     };
     const { pids, proof, report } = await places.join(index, params, signal);

@@ -1,6 +1,6 @@
 /**
  * Tells the slices where each task runs and whose it is. A slice gets all routes when it joins, and then numbered changes.
- * It gets all again after a failure or a restart of its agent, and every time if its release is older than 0.5.0.
+ * It gets all again after a failure or a restart of its agent.
  */
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';

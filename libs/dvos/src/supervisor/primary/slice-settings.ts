@@ -58,11 +58,11 @@ export class SliceSettings {
       const hasAccounts = copy.keptAccounts === accounts;
       if (!hasAccounts) listed ??= accounts?.map(({ name, uid, gid }) => ({ name, uid, gid }));
       try {
-        const reply = await places.sendHosts?.(index, {
+        await places.sendHosts?.(index, {
           ...settings,
           accounts: hasAccounts ? undefined : listed,
         });
-        if (reply?.keepsAccounts) copy.keptAccounts = accounts;
+        copy.keptAccounts = accounts;
       } catch (error) {
         copy.text = undefined;
         logFailure(`writing the host lists on ${places.nameOf(index)}`)(error);

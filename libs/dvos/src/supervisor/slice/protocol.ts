@@ -1,6 +1,7 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
 import {
   DiskBrakes,
+  FlagFor05,
   Flows,
   HomePlace,
   LinuxServices,
@@ -24,11 +25,10 @@ export const SliceReport = z.object({
   /** Of that, what it may have to give back. */
   borrowedMiB: z.int().optional(),
   isStopping: z.boolean(),
-  /** Absent in releases without jobs. `gpus` are keys of devices. */
+  /** `gpus` are keys of devices. */
   jobs: z
     .object({
-      /** As a primary, it understands the jobs that `job.save` has saved. */
-      canSave: z.boolean().optional(),
+      canSave: FlagFor05,
       guaranteedCpuMilli: z.number(),
       ceilingCpuMilli: z.number(),
       ceilingMemoryBytes: z.number(),
@@ -53,8 +53,7 @@ export const PeerMethods = {
       keep: z.array(z.int()),
       /** Those of `keep` whose move was interrupted. They continue on this slice. */
       resume: z.array(z.int()).optional(),
-      staysFrozen: z.boolean().optional(),
-      /** The moves whose freezes stay, by pid. Releases up to 0.4.0 have one freeze at a time, and do not send it. */
+      /** The moves whose freezes stay, by pid. */
       frozenFor: z.array(z.int()).optional(),
     }),
     result: z.object({ pids: z.array(z.int()), proof: z.string().nullable(), report: SliceReport }),
@@ -66,12 +65,12 @@ export const PeerMethods = {
     params: z.object({
       nodes: z.array(z.object({ name: z.string(), cpuMilli: z.int(), isOpen: z.boolean() })),
       disk: z.object({ limitBytes: z.number(), usedBytes: z.number() }).optional(),
+      /** Omitted while they have not changed. */
       accounts: z.array(TaskAccount).optional(),
       brake: z.int().optional(),
       brakes: DiskBrakes.optional(),
     }),
-    /** `keepsAccounts`: later calls may omit the accounts until they change. Absent before 0.5.0. */
-    result: z.object({ keepsAccounts: z.boolean().optional() }),
+    result: z.object({ keepsAccounts: FlagFor05 }),
   },
   'slice.route': LinuxServices['slice.route'],
   'slice.changeRoutes': LinuxServices['slice.changeRoutes'],

@@ -182,13 +182,13 @@ export class Slice {
     servePeers(
       peers,
       'slice.join',
-      async ({ claim, keep, resume = [], staysFrozen = false, frozenFor }, from, { signal }) => {
+      async ({ claim, keep, resume = [], frozenFor = [] }, from, { signal }) => {
         this.o.follow(claim);
         this.relay.reset();
         await this.#changes.until(() => this.isOpen, signal);
         this.#requirePrimary(from);
         await this.tasks.removeAll(keep);
-        await this.onJoin((pid) => frozenFor?.includes(pid) ?? staysFrozen, resume);
+        await this.onJoin((pid) => frozenFor.includes(pid), resume);
         const proof = from === peers.self ? null : await this.files.offerProof();
         return { pids: this.tasks.pids(), proof, report: this.#reportOf(null) };
       },

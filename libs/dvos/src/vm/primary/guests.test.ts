@@ -26,7 +26,7 @@ function serve(method: string, { name }: { name: string }): unknown {
     case 'slice.join':
       return { pids: [], proof: null, report: REPORT };
     case 'vm.describe':
-      return { accelerator: 'tcg', cpu: 'max', canGrow: true };
+      return { accelerator: 'tcg', cpu: 'max', machines: ['pc-i440fx-7.2'] };
     case 'vm.run':
       return { output: '1073741824' };
     case 'vm.start':

@@ -15,7 +15,7 @@ export async function chooseModel(
   { record }: Guest,
   index: number,
   memoryMiB: number,
-): Promise<Model & { accelerator: Accelerator; canGrow: boolean }> {
+): Promise<Model & { accelerator: Accelerator }> {
   const { slices, spec } = guests;
   const [host, ...others] = await Promise.all([
     slices.call(index, 'vm.describe', { cpuFlags: spec.cpuFlags }),
@@ -32,8 +32,6 @@ export async function chooseModel(
   const bits = addressBitsFor(memoryMiB);
   return {
     accelerator,
-    // A primary of an earlier release could not move such a guest.
-    canGrow: [host, ...others].every(({ canGrow }) => canGrow),
     vendor,
     machine,
     cpu: bits > DEFAULT_ADDRESS_BITS ? `${cpu},phys-bits=${bits}` : cpu,
@@ -52,7 +50,7 @@ function requireAddressBits({ addressBits }: Host, memoryMiB: number): void {
 /** QEMU itself refuses a CPU that lacks a flag. @throws DrvsError StateConflict */
 export function requireCompatible(host: Host, { machine, vendor }: Model, instance: Instance): void {
   const hint = msg`Choose another node, or stop the DRVM and move it while it is stopped.`;
-  if (host.machines?.includes(machine) === false)
+  if (!host.machines.includes(machine))
     throw new DrvsError('StateConflict', msg`the node's QEMU lacks the machine type ${machine}`, { hint });
   if (instance.accelerator !== 'kvm') return;
   if (host.accelerator !== 'kvm') throw new DrvsError('StateConflict', 'the node has no KVM', { hint });

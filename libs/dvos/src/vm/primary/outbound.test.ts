@@ -27,8 +27,3 @@ test('a guest whose connections cannot be listed stays, with the cause and the r
 test('a guest without outbound access moves without that list', async () => {
   await expect(checkMove(NO_CONNTRACK, { outbound: [] })).resolves.toBeUndefined();
 });
-
-test('a guest leaves a node of 0.3.0, which lacks the call', async () => {
-  const error = new DrvsError('NotFound', 'node1: there is no call named vm.findPeer');
-  await expect(checkMove(error)).resolves.toBeUndefined();
-});

@@ -42,9 +42,7 @@ async function findPeer(slices: Slices, guest: Guest, to: string): Promise<strin
   try {
     return (await slices.call(qemu.index, 'vm.findPeer', params)).peer;
   } catch (cause) {
-    const { code, texts } = DrvsError.from(cause);
-    // A node of 0.3.0 lacks the call, and its upgrade needs the move.
-    if (code === 'NotFound') return undefined;
+    const { texts } = DrvsError.from(cause);
     const why = msg`${slices.nameOf(qemu.index)} cannot check it for outbound connections: ${texts.message}`;
     throw cannotMove(guest, to, why, texts.hint);
   }

@@ -18,13 +18,13 @@ export async function bootGuests(guests: Guests, waiting: readonly Guest[]): Pro
   const layouts = layOutGuests(guests.rooms(), guests.spec, waiting.length);
   for (const [nth, guest] of waiting.entries()) {
     const { index, shares, ...size } = layouts[nth]!;
-    const { accelerator, canGrow, ...model } = await chooseModel(guests, guest, index, size.memoryMiB);
+    const { accelerator, ...model } = await chooseModel(guests, guest, index, size.memoryMiB);
     guest.record.model = model;
     const instance: Instance = {
       ...size,
       ...(await prepareDisk(guests, guest, index)),
       accelerator,
-      growth: canGrow ? growthFor(size) : undefined,
+      growth: growthFor(size),
       qemu: newJail(index),
       startedAt: Date.now(),
       applications: [],

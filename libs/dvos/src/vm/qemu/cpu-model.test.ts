@@ -16,7 +16,7 @@ test('a guest gets the oldest machine type that its nodes share, and keeps it wh
   );
   expect([
     chooseMachine(undefined, [recent]),
-    chooseMachine(undefined, [recent, undefined]),
+    chooseMachine(undefined, [recent, types('7.2')]),
     chooseMachine('pc-i440fx-7.2', [recent]),
     chooseMachine('pc-i440fx-7.2', [recent, types('11.1', '12.0')]),
   ]).toEqual(types('9.0', '7.2', '7.2', '11.1'));

@@ -43,10 +43,10 @@ export function parseMachineTypes(help: string): string[] {
 
 /**
  * A guest keeps its type while all its nodes have it.
- * @param lists the types of the node where it boots, and then of its other nodes. An agent of 0.3.0 reports none.
+ * @param lists the types of the node where it boots, and then of its other nodes.
  */
-export function chooseMachine(former: string | undefined, lists: (string[] | undefined)[]): string {
-  const [own = [], ...others] = lists.map((list) => list ?? [DEFAULT_MACHINE]);
+export function chooseMachine(former: string | undefined, lists: string[][]): string {
+  const [own = [], ...others] = lists;
   const shared = own.filter((name) => others.every((list) => list.includes(name)));
   const usable = shared.length > 0 ? shared : own;
   return usable.find((name) => name === former) ?? usable[0] ?? DEFAULT_MACHINE;

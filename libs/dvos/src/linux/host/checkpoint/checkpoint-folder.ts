@@ -204,7 +204,7 @@ export class CheckpointFolder {
     return statSync(join(this.path, 'dump.stopped'), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   }
 
-  /** Undefined if an agent of an earlier release has begun the step. */
+  /** Undefined until the step has written its facts. */
   factsOf(step: Step): Record<string, string> | undefined {
     const lines = this.#read(`${step}.facts`).split('\n').slice(0, -1);
     return lines.length === 0 ? undefined : Object.fromEntries(lines.map((line) => line.split('\t')));

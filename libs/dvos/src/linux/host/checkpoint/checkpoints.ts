@@ -37,7 +37,7 @@ import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
 import { HomeProgramCopies } from './home-programs.js';
 import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
-import { identityObstacle, olderTargetObstacle } from './identity-risks.js';
+import { identityObstacle } from './identity-risks.js';
 import { explainRefusal, pinnedError, tcpTableOf } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { privateLocksOf } from './private-locks.js';
@@ -210,15 +210,7 @@ export class Checkpoints {
   dump(
     id: string,
     task: TaskIdentity,
-    {
-      keepsRunning,
-      keepsLocks,
-      defersLocks,
-      keepsIdentity,
-      areOthersFrozen,
-      parent: parentId,
-      wantedFiles,
-    }: Options<'checkpoint.dump'>,
+    { keepsRunning, keepsLocks, parent: parentId, wantedFiles }: Options<'checkpoint.dump'>,
   ): Promise<{ files: CheckpointFile[]; holdsLocks: boolean; hasHostFiles: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
@@ -226,8 +218,6 @@ export class Checkpoints {
       const [runtime, key] = [await this.host.runtimeFor(home), await this.#readKey()];
       const files = new SourceFiles(home, folder);
       const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
-      const isTargetOlder = purpose === 'move' && !defersLocks;
-      const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
       const parent = this.#sentParent(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
@@ -235,26 +225,15 @@ export class Checkpoints {
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
-        folder.dump({ ...runtime, variables }, this.host.containerOf(task.pid), keepsRunning, parent),
+        folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning, parent),
       );
       await new SavedProcesses(folder).record();
-      if (purpose === 'move' && !keepsIdentity) {
-        const obstacle = await olderTargetObstacle(folder.factsOf('dump') ?? {});
-        if (obstacle !== undefined) throw pinnedError(obstacle);
-      }
       const { holdsLocks } = await files.record(
         this.host.processesOf(task.pid),
         purpose,
         siteFolders,
         this.host.containersOf(task.pid),
       );
-      const freesLocks = holdsLocks && purpose === 'move';
-      if (freesLocks && !areOthersFrozen)
-        throw pinnedError('it holds a file lock that another task could take during the move', {
-          holdsLocks,
-        });
-      if (freesLocks && isTargetOlder && folder.isStreamed)
-        throw pinnedError('it is large and holds a file lock; it can move once the target is upgraded');
       const hasHostFiles = await this.#saveHostFiles(id, task.pid, purpose, wantedFiles);
       if (purpose === 'suspension')
         await new HomeProgramCopies(new SavedFiles(home, folder)).save(
@@ -263,8 +242,8 @@ export class Checkpoints {
         );
       await this.#saveScratch(task.pid, folder, purpose);
       if (purpose === 'suspension') await this.host.tryRestore(folder, task.pid, runtime);
-      if (keepsRunning || (freesLocks && isTargetOlder)) await folder.release('dump').catch(failed('save'));
       if (keepsRunning) {
+        await folder.release('dump').catch(failed('save'));
         await this.host.connect(task);
         await this.#syncFiles(task.pid);
       }

@@ -9,7 +9,6 @@ import { IDENTITY_FOLDER } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
 import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
 import { fieldOf } from './proc-fields.js';
-import { hostPidsOf } from './task-snapshot.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
 const COPIERS = new Set(['cp', 'mv', 'rsync']);
@@ -128,12 +127,3 @@ const mayBeDatabase = ({ link, isDeleted, isLocked, isWritable, isReadWrite }: O
 
 export const identityObstacle = (risk: Localizable | undefined): Localizable | undefined =>
   risk && msg`${risk}; it can move once that program has finished`;
-
-/** For a target of release 0.4.0 or earlier, which leaves the library's table as it is. @param facts of the dump */
-export async function olderTargetObstacle(facts: Record<string, string>): Promise<Localizable | undefined> {
-  const risk =
-    Number(facts['#restores']) > 0
-      ? msg`it has moved before, and the target cannot keep its device numbers and times`
-      : await identityRisk(hostPidsOf(facts), { isTranslated: false, isRenumbered: () => true });
-  return risk && msg`${risk}; choose a node that has been upgraded`;
-}

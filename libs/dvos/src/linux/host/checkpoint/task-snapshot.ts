@@ -53,7 +53,7 @@ export const TaskSnapshot = z.object({
   facts: z.record(z.string(), z.string()),
   processes: z.array(ProcessSnapshot),
   locks: z.array(z.string()),
-  /** The highest inode number of its open files in `/tmp` and `/dev/shm`. Only a target of release 0.4.0 reads it. */
+  /** The highest inode number of its open files in `/tmp` and `/dev/shm`. Unused, but release 0.5.0 takes a snapshot without it for damaged. */
   maxOpenInode: z.int(),
   /** The same of the deleted ones, except on a scratch disk. */
   maxDeletedInode: z.int().optional(),
