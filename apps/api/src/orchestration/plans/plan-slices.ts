@@ -253,16 +253,17 @@ export class PlanSlices {
 
   /** The source keeps what it has, so the target has no right to it. */
   async #shrinkBack(
-    { drvmId, fromId, toId }: SliceMove,
+    { action, drvmId, fromId, toId }: SliceMove,
     position: number,
     aims: Aims,
     part: SliceSize,
     options: SliceChangeOptions,
   ): Promise<void> {
     const { operationId } = options;
+    // The tasks return to the source, unless its node is lost.
+    const successorNodeId = action === 'move-slice' ? fromId : undefined;
     await whenFree(options, async (own) => {
-      if (aims.target === null)
-        await this.changes.remove({ drvmId, nodeId: toId, successorNodeId: fromId }, own);
+      if (aims.target === null) await this.changes.remove({ drvmId, nodeId: toId, successorNodeId }, own);
       else await this.changes.resize({ drvmId, nodeId: toId, ...addSizes(aims.target, part, -1) }, own);
     });
     const output = Prisma.DbNull;
