@@ -24,7 +24,10 @@ const tool = (version) => ({
   files: {
     'bin/tool': `#!/bin/sh\necho "tool ${version} $TOOL_MODE"\n`,
     'bin/jupyter-lab': '#!/bin/sh\nexec /usr/bin/python3 -m http.server -b 127.0.0.1 61888\n',
-    'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes\n`,
+    'first/early': `#!/bin/sh\necho early ${version}\n`,
+    'last/late': `#!/bin/sh\necho late ${version}\n`,
+    'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes
+      export PATH=$CONDA_PREFIX/first:$PATH:$CONDA_PREFIX/last LINES_OF_TOOL="one\nit's ${version}" EMPTY=\n`,
   },
 });
 const PACKAGES = [
@@ -173,6 +176,25 @@ echo unreachable
         ...[...unknown('module', 'gcc'), ...unknown('conda', 'typo')],
         ...[second, first, second],
       ]);
+    });
+
+    test("has the PATH and the multi-line variables of its packages' scripts, until it is left", async () => {
+      const show = 'echo $(early) $(late) "$LINES_OF_TOOL" ${EMPTY-unset}';
+      const script = `${show}; bash -lc '${show}'; . /etc/drvs/conda/etc/profile.d/conda.sh
+        before=$PATH; conda activate other; ${show}; srun -Q sh -c '${show}'; conda deactivate; [ "$PATH" = "$before" ] || echo $PATH`;
+      const of = (version: number): string => `early ${version} late ${version} one\nit's ${version}\n`;
+      expect(await printedBy(script)).toBe(of(1) + of(1) + of(2) + of(2));
+    });
+
+    test('is not deleted while a job has activated it, or has inherited it and waits', async () => {
+      const refusal = async (): Promise<string> =>
+        (await stack.drvs(...words('environment delete other --yes'))).stderr;
+      const held = await printedBy("bash -c 'conda activate other; sbatch --parsable --hold --wrap tool'");
+      expect(await refusal()).toContain('have activated the environment other in lab');
+      await run(`scancel ${held.trim()}
+        sbatch -J user --wrap 'module load other; touch loaded; sleep 3000'; until [ -e loaded ]; do sleep 0.2; done`);
+      expect(await refusal()).toContain('have activated the environment other in lab');
+      await run('scancel -n user; while squeue -h | grep -q .; do sleep 0.2; done');
       await drvs('environment delete other --yes');
     });
 
@@ -397,6 +419,18 @@ echo unreachable
       expect(await get('pools', token)).toMatchObject({ code: 'NotAllowed' });
       const foreign = { name: 'own', dvos: 'linux', cpu: 0.1, memoryMiB: 256, environment: 'stats' };
       expect((await stack.rest('POST', 'drvms', foreign, token)).status).toBe(404);
+    });
+
+    test('is named as the remedy by conda and module in a DRVM without one, which yield to real ones', async () => {
+      await drvs('drvm create bare --tenant quimica --accounts shared --cpu 0.2 --memory 256Mi --nodes 1');
+      const script = `module load gcc; echo $?; bash -lc 'conda activate base'
+        mkdir own; printf '#!/bin/sh\\necho own $1' >own/conda; chmod +x own/conda; PATH=$PATH:$PWD/own conda list`;
+      const { stdout, stderr } = await run(script, 'bare');
+      await drvs('drvm delete bare --yes');
+      expect(stdout).toBe('127\nown list\n');
+      expect(stderr).toMatch(
+        /^module: this DRVM has no software environment\.\nAsk .*\nconda: this DRVM has no /,
+      );
     });
 
     test('that site accounts use is changed only by a supra-administrator', async () => {

@@ -474,6 +474,8 @@ export const ContainerMethods = {
       /** From the primary: the tasks whose periodic checkpoints have never succeeded, or keep failing. */
       failingCheckpoints: z.int().optional(),
       jobs: JobCounts.optional(),
+      /** From the primary: the names of the software environments that its tasks and jobs have activated. */
+      environments: z.array(z.string()).optional(),
       /** From the primary: what its files in a storage pool take, as last measured. */
       poolUsedMiB: z.int().optional(),
       /** Why this primary has started without the programs of its image. */

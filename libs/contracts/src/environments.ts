@@ -94,7 +94,10 @@ export const EnvironmentFacts = z.object({
   /** Each as `name=version=build`, after its channel unless that is the default, and before `@` and its URL if it has one. */
   packages: z.array(PackageSpec).max(MAX_ENVIRONMENT_PACKAGES),
   sizeBytes: z.number().min(0),
-  /** `NAME=value`, as the packages' activation scripts set them. */
+  /**
+   * `NAME=value`, as the packages' activation scripts set them. If they add to the PATH, DRVS_ENVIRONMENT_PATH has the
+   * entries that stand in place of the environment's `bin`, and DRVS_ENVIRONMENT_PATH_END those that come last.
+   */
   variables: z.array(z.string()),
 });
 export type EnvironmentFacts = z.infer<typeof EnvironmentFacts>;

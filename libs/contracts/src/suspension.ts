@@ -19,6 +19,8 @@ export const SuspendResult = z.object({
   bytes: z.number().min(0),
   totalMs: z.number(),
   unsaved: z.array(UnsavedTask).optional(),
+  /** The names of the software environments that the saved tasks and jobs have activated. */
+  environments: z.array(z.string()).optional(),
 });
 export type SuspendResult = z.infer<typeof SuspendResult>;
 

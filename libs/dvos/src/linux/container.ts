@@ -4,6 +4,7 @@ import type { ContainerOptions } from '../driver/container.js';
 import { AccountTable } from '../supervisor/people/account-table.js';
 import { decodeLinkFrame, LinkFrame } from '../supervisor/slice/protocol.js';
 import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
+import { activatedEnvironments } from './activated-environments.js';
 import { writeEnvironmentCommands } from './environment-commands.js';
 import { writeEnvironmentSettings } from './environment-settings.js';
 import { JobTable } from './jobs/job-table.js';
@@ -39,6 +40,9 @@ function linuxKind({
       resumeRefusal: role.primary?.suspension.refusal ?? undefined,
       resumeLoss: role.primary?.suspension.loss,
       failingCheckpoints: role.primary?.checkpoints.failing,
+      environments: role.primary
+        ? activatedEnvironments(role.primary.system.parts.table, role.primary.jobs.table)
+        : undefined,
       jobs: role.primary
         ? { ...role.primary.scheduling.counts, usageAt: lastUsageAt(role.primary.jobs.table) }
         : undefined,

@@ -15,15 +15,17 @@ import type { EnvironmentSpec } from '@drvs/contracts';
 import { quote } from 'shlex';
 import { replaceSetting } from '../supervisor/init/settings.js';
 import {
+  ACTIVATE_PROGRAM,
   BASH_SETUP,
   CONDA_FOLDER,
   environmentsOf,
   PATH_ANCHOR,
+  pathFrontOf,
   SHELL_COMMANDS,
   type SoftwareSpec,
   softwareVariables,
 } from '../supervisor/primary/software-environment.js';
-import { SHELL_FUNCTIONS } from './environment-shell.js';
+import { FIND_COMMANDS, SHELL_FUNCTIONS } from './environment-shell.js';
 
 export const DEFINE_COMMANDS = `[ ! -r ${SHELL_COMMANDS} ] || . ${SHELL_COMMANDS}\n`;
 
@@ -48,6 +50,20 @@ esac
 __drvs_conda "$@"
 `;
 
+/** Stands for `conda` and `module` in a DRVM that has no environment. A real one later in the PATH gets the call. */
+const WITHOUT_ENVIRONMENT = `#!/bin/sh
+name=\${0##*/}
+set -f; IFS=:
+for folder in $PATH; do
+  [ ! -f "$folder/$name" ] || [ ! -x "$folder/$name" ] || [ "$folder/$name" -ef "$0" ] || exec "$folder/$name" "$@"
+done
+echo "$name: this DRVM has no software environment." >&2
+echo "Ask an administrator or your teacher to build one (drvs environment build), or install your own conda in your home." >&2
+exit 127
+`;
+
+const tclQuoted = (text: string): string => `"${text.replace(/[\\"$[\]{}]/g, '\\$&')}"`;
+
 function argumentsOf(environment: EnvironmentSpec): string {
   const variables = softwareVariables(environment);
   const words = [variables.DRVS_ENVIRONMENT!, ...Object.entries(variables).map((pair) => pair.join('='))];
@@ -59,15 +75,17 @@ function moduleFileOf(environment: EnvironmentSpec): string {
   const variables = softwareVariables(environment);
   const settings = Object.entries(variables)
     .filter(([name]) => !name.startsWith('DRVS_'))
-    .map(([name, value]) => `$set ${name} "${value.replace(/[\\"$[\]{}]/g, '\\$&')}"\n`);
+    .map(([name, value]) => `$set ${name} ${tclQuoted(value)}\n`);
+  const end = variables.DRVS_ENVIRONMENT_PATH_END;
   return `#%Module
 module-whatis "The software environment ${environment.name} of DRVS"
 if {[module-info mode load] && ![file isdirectory ${variables.DRVS_ENVIRONMENT}/conda-meta]} {
   error "the environment ${environment.name} is not installed in the storage pool"
 }
+if {[module-info mode load]} { exec -ignorestderr ${ACTIVATE_PROGRAM} ${environment.name} }
 set set [expr {[info commands pushenv] eq "" ? "setenv" : "pushenv"}]
-${settings.join('')}prepend-path PATH ${PATH_ANCHOR}${variables.DRVS_ENVIRONMENT}/bin
-`;
+${settings.join('')}prepend-path PATH ${tclQuoted(PATH_ANCHOR + pathFrontOf(variables))}
+${end ? `append-path PATH ${tclQuoted(end)}\n` : ''}`;
 }
 
 /** @param settings the tasks' `/etc/drvs` */
@@ -76,10 +94,6 @@ export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | 
   replaceSetting(join(settings, basename(BASH_SETUP)), chain + DEFINE_COMMANDS);
   const folder = join(settings, basename(CONDA_FOLDER));
   const environments = environmentsOf(spec);
-  if (environments.length === 0) {
-    rmSync(folder, { recursive: true, force: true });
-    return;
-  }
   const modules = environments.map(({ name }) => `modules/${name}`);
   for (const path of ['', 'bin', 'etc', 'etc/profile.d', 'envs', 'modules', ...modules]) {
     mkdirSync(join(folder, path), { recursive: true });
@@ -95,10 +109,20 @@ export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | 
     for (const name of readdirSync(join(folder, path)))
       if (!environments.some((each) => each.name === name))
         rmSync(join(folder, path, name), { recursive: true });
-  replaceSetting(join(folder, SHELL_COMMANDS.slice(CONDA_FOLDER.length)), SHELL_FUNCTIONS);
-  for (const name of ['activate', 'deactivate']) replaceSetting(join(folder, 'bin', name), sourced(name));
-  replaceSetting(join(folder, 'bin/conda'), PROGRAM);
-  chmodSync(join(folder, 'bin/conda'), 0o755);
+  const hasAny = environments.length > 0;
+  replaceSetting(
+    join(folder, SHELL_COMMANDS.slice(CONDA_FOLDER.length)),
+    hasAny ? SHELL_FUNCTIONS : `${FIND_COMMANDS}\n`,
+  );
+  const programs: Record<string, string> = hasAny
+    ? { conda: PROGRAM, activate: sourced('activate'), deactivate: sourced('deactivate') }
+    : { conda: WITHOUT_ENVIRONMENT, module: WITHOUT_ENVIRONMENT };
+  for (const name of readdirSync(join(folder, 'bin')))
+    if (!(name in programs)) rmSync(join(folder, 'bin', name));
+  for (const [name, text] of Object.entries(programs)) {
+    replaceSetting(join(folder, 'bin', name), text);
+    if (text.startsWith('#!')) chmodSync(join(folder, 'bin', name), 0o755);
+  }
 }
 
 /** `sh`, which also runs `sbatch --wrap`, reads no BASH_ENV. @returns what precedes the path of a job's script in its command */

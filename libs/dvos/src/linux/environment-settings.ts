@@ -8,11 +8,8 @@ import { basename, join } from 'node:path';
 import { type EnvironmentSpec, KernelName } from '@drvs/contracts';
 import { quote } from 'shlex';
 import { ACTIVATION_SCRIPT, replaceSetting } from '../supervisor/init/settings.js';
-import {
-  JUPYTER_FOLDER,
-  PATH_ANCHOR,
-  softwareVariables,
-} from '../supervisor/primary/software-environment.js';
+import { JUPYTER_FOLDER, softwareVariables } from '../supervisor/primary/software-environment.js';
+import { ENTER_PATH, LEAVE_PATH } from './environment-shell.js';
 
 const KERNELS: Record<KernelName, { title: string; language: string; command: string }> = {
   python3: { title: 'Python 3', language: 'python', command: 'python" -m ipykernel_launcher -f' },
@@ -25,21 +22,15 @@ const UNSET_FORMER = `eval "unset DRVS_ENVIRONMENT_VARIABLES \${DRVS_ENVIRONMENT
 /** For any POSIX shell, also under `set -eu`. It replaces an earlier version, and keeps what precedes that in the PATH. */
 export function activationScript(environment: EnvironmentSpec | undefined): string {
   const variables = softwareVariables(environment);
-  const leave = `drvs_bin=\${DRVS_ENVIRONMENT:-/nonexistent}/bin:
-case $PATH in *"$drvs_bin"*) PATH=\${PATH%%"$drvs_bin"*}\${PATH#*"$drvs_bin"} ;; esac
-unset drvs_bin
-`;
   const prefix = variables.DRVS_ENVIRONMENT;
   if (prefix === undefined)
-    return `${leave}${UNSET_FORMER}\n[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
+    return `${LEAVE_PATH}\n${UNSET_FORMER}\n[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
   const exports = Object.entries(variables).map(([name, value]) => `  export ${name}=${quote(value)}\n`);
-  return `${leave}case $PATH in
-  *${PATH_ANCHOR}*) PATH=\${PATH%%${PATH_ANCHOR}*}${PATH_ANCHOR}${prefix}/bin:\${PATH#*${PATH_ANCHOR}} ;;
-  *) PATH=${prefix}/bin:$PATH ;;
-esac
+  return `${LEAVE_PATH}
 if [ "\${DRVS_ENVIRONMENT-}" != ${prefix} ]; then
   ${UNSET_FORMER}
 ${exports.join('')}fi
+${ENTER_PATH}
 `;
 }
 

@@ -3,6 +3,7 @@
  * and dash, also under `set -eu`. A real conda gets all that is not about those environments, and a real `module` stays.
  */
 import {
+  ACTIVATE_PROGRAM,
   BASH_SETUP,
   CONDA_FOLDER,
   PATH_ANCHOR,
@@ -11,6 +12,27 @@ import {
 
 /** It precedes an activated environment in the PATH. Its last slash tells it from the entry that was there before. */
 const SLURM_FOLDER = PATH_ANCHOR.replace(':', '/');
+const FRONT = `\${DRVS_ENVIRONMENT_PATH:-$DRVS_ENVIRONMENT/bin}`;
+const END = `\${DRVS_ENVIRONMENT_PATH_END:+:$DRVS_ENVIRONMENT_PATH_END}`;
+
+/** Takes the entries of the active environment out of the PATH. A task's own copies of them stay. */
+export const LEAVE_PATH = `PATH=:$PATH:
+drvs_entries=:\${DRVS_ENVIRONMENT_PATH:-\${DRVS_ENVIRONMENT:-/nonexistent}/bin}:
+case $PATH in *"$drvs_entries"*) PATH=\${PATH%%"$drvs_entries"*}:\${PATH#*"$drvs_entries"} ;; esac
+drvs_entries=:\${DRVS_ENVIRONMENT_PATH_END:-/nonexistent}:
+case $PATH in *"$drvs_entries"*) PATH=\${PATH%"$drvs_entries"*}:\${PATH##*"$drvs_entries"} ;; esac
+unset drvs_entries
+PATH=\${PATH#:}
+PATH=\${PATH%:}`;
+
+/** Puts the entries of the active environment into the PATH, after the person's own. */
+export const ENTER_PATH = `case $PATH in
+  *${PATH_ANCHOR}*) PATH=\${PATH%%${PATH_ANCHOR}*}${PATH_ANCHOR}${FRONT}:\${PATH#*${PATH_ANCHOR}}${END} ;;
+  *) PATH=${FRONT}:$PATH${END} ;;
+esac`;
+
+/** An image's /etc/profile may have reset the PATH. */
+export const FIND_COMMANDS = `case :$PATH: in *:${CONDA_FOLDER}/bin:*) ;; *) PATH=$PATH:${CONDA_FOLDER}/bin ;; esac`;
 
 /** Every bash reads it, so defining the functions starts no process. */
 export const SHELL_FUNCTIONS = `# \`conda\` and \`module\` for the software environments of DRVS.
@@ -39,6 +61,7 @@ __drvs_remove_from_path() {
 __drvs_leave() {
   [ -n "\${DRVS_ENVIRONMENT-}" ] || return 0
   local __name __prefix="\${CONDA_PREFIX-}"
+${LEAVE_PATH}
   __drvs_remove_from_path "$DRVS_ENVIRONMENT/bin"
   __drvs_remove_from_path ${SLURM_FOLDER}
   eval "set -- CONDA_PREFIX \${DRVS_ENVIRONMENT_VARIABLES-}"
@@ -61,19 +84,18 @@ __drvs_enter() {
     echo "drvs: the environment $__name is not installed in the storage pool. Ask an administrator to repair it." >&2
     return 1
   fi
+  [ "$__name" = "$(cat ${CONDA_FOLDER}/default)" ] || ${ACTIVATE_PROGRAM} "$__name" || return
   __drvs_leave
-  case $__place:$PATH in
-    below*:${PATH_ANCHOR}*) PATH=\${PATH%%${PATH_ANCHOR}*}${PATH_ANCHOR}$1/bin:\${PATH#*${PATH_ANCHOR}} ;;
-    *) PATH=${SLURM_FOLDER}:$1/bin:$PATH ;;
-  esac
-  [ -n "\${CONDA_PREFIX-}" ] || __place=
+  local __kept="\${CONDA_PREFIX:+$__place}"
   shift
   for __variable; do
     __name=\${__variable%%=*}
-    case $__place:$__name in below:CONDA_PREFIX | below:CONDA_DEFAULT_ENV) continue ;; esac
+    case $__kept:$__name in below:CONDA_PREFIX | below:CONDA_DEFAULT_ENV) continue ;; esac
     eval "unset DRVS_FORMER_$__name; [ -z \\"\\\${$__name+set}\\" ] || export DRVS_FORMER_$__name=\\"\\$$__name\\""
     export "$__variable"
   done
+  if [ -z "$__place" ]; then PATH=${SLURM_FOLDER}:${FRONT}:$PATH${END}; return; fi
+${ENTER_PATH}
 }
 
 # DRVS_ENVIRONMENT_STACK has the names to which \`conda deactivate\` returns, each followed by a colon.
@@ -239,6 +261,6 @@ if ! command -v module >/dev/null; then
     if [ -x "\${LMOD_CMD-}" ]; then eval "$("$LMOD_CMD" sh "$@")"; else __drvs_module "\${@:-help}"; fi
   }
 fi
-case :$PATH: in *:${CONDA_FOLDER}/bin:*) ;; *) PATH=$PATH:${CONDA_FOLDER}/bin ;; esac
+${FIND_COMMANDS}
 [ "\${BASH_ENV-}" = ${BASH_SETUP} ] || export DRVS_BASH_ENV="\${BASH_ENV-}" BASH_ENV=${BASH_SETUP}
 `;

@@ -14,6 +14,7 @@ import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-syst
 import type { Handover } from '../supervisor/primary/task-table.js';
 import type { TermOptions } from '../supervisor/primary/term.js';
 import type { Primary } from '../supervisor/role.js';
+import { activatedEnvironments } from './activated-environments.js';
 import { findContainer, settleContainers } from './apptainer/container-tasks.js';
 import { prepareForRestore } from './before-restore.js';
 import { DiskGuard } from './disk-guard.js';
@@ -175,7 +176,7 @@ export class LinuxPrimary implements Primary {
         const result = await this.suspension.suspend(params);
         if (params.leaving !== undefined && this.suspension.result !== null)
           setTimeout(resume, RESUME_AFTER_MS).unref();
-        return result;
+        return { ...result, environments: activatedEnvironments(parts.table, this.jobs.table) };
       },
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
     });

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import {
   DrvsError,
   type EnvironmentFacts,
@@ -14,6 +15,7 @@ import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import type { Prisma } from '../../gen/client.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedStep } from '../../operations/operation-plan.js';
 import type {
@@ -29,6 +31,7 @@ import { SettingsService } from '../../platform/settings/settings.service.js';
 import { type ImageNode, imageNodes } from '../images/image-nodes.js';
 import { type Room, roomFor } from '../images/image-room.js';
 import { SpecPush } from '../state/spec-push.js';
+import { activatorsOf, WITH_OTHER_ENVIRONMENTS } from './activations.js';
 import { environmentRepository } from './environment.repository.js';
 import {
   ENVIRONMENT_OPERATIONS,
@@ -52,6 +55,7 @@ const RETRY_MS = 60_000;
 const GRACE_MS = 60_000;
 const DELETE_TIMEOUT_MS = 30 * 60_000;
 const PUSHES_AT_ONCE = 16;
+const ASK_ACTIVATORS_EVERY_MS = 10_000;
 
 /** A node of each pool does the work. A version gets its row only when all have it, so a failure changes nothing. */
 @Injectable()
@@ -84,7 +88,8 @@ export class EnvironmentExecutor implements StepExecutor {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     if (action === 'delete') {
-      const { name, versions } = EnvironmentDeletion.parse(context.params);
+      const { name, versions, tenantId } = EnvironmentDeletion.parse(context.params);
+      if (tenantId) await this.#withdraw(tenantId, name, options.signal);
       for (const node of await imageNodes(this.database.unrestricted))
         for (const version of versions) await this.#deleteOn(node, version);
       return { result: { environment: name } };
@@ -177,19 +182,31 @@ export class EnvironmentExecutor implements StepExecutor {
     return { settle };
   }
 
-  /** A node that is away gets the spec with its next report. */
   async #announce({ tenant, name, courseId }: EnvironmentBuild): Promise<StepOutcome> {
-    const others = courseId === null ? [{ linuxNumber: { not: null }, seat: null }] : [];
+    const others = courseId === null ? [WITH_OTHER_ENVIRONMENTS] : [];
+    await this.#pushSpecs({ tenantId: tenant.id, OR: [{ environment: name }, ...others] });
+    return { result: { environment: `${tenant.name}~${name}` } };
+  }
+
+  /** Takes a deleted environment from the DRVMs, and waits for the tasks that have activated it since the deletion was accepted. */
+  async #withdraw(tenantId: string, name: string, signal: AbortSignal): Promise<void> {
+    await this.#pushSpecs({ tenantId, ...WITH_OTHER_ENVIRONMENTS });
+    for (;;) {
+      const { using, silent } = await activatorsOf(this.database.unrestricted, this.links, tenantId, name);
+      if (using.length + silent.length === 0) return;
+      await delay(ASK_ACTIVATORS_EVERY_MS, undefined, { signal });
+    }
+  }
+
+  /** A node that is away gets the spec with its next report. */
+  async #pushSpecs(drvms: Prisma.DrvmWhereInput): Promise<void> {
     const slices = await this.database.unrestricted.slice.findMany({
-      where: {
-        drvm: { tenantId: tenant.id, wantedState: 'running', OR: [{ environment: name }, ...others] },
-      },
+      where: { drvm: { ...drvms, wantedState: 'running' } },
       select: { drvmId: true, nodeId: true },
     });
     await forEachConcurrently(PUSHES_AT_ONCE, slices, ({ drvmId, nodeId }) =>
       this.specs.push(drvmId, nodeId),
     );
-    return { result: { environment: `${tenant.name}~${name}` } };
   }
 }
 

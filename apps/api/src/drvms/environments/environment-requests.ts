@@ -18,7 +18,7 @@ export type EnvironmentQuery = z.infer<typeof EnvironmentQuery>;
 const Packages = z.array(z.string().max(MAX_REQUESTED_LENGTH)).max(MAX_ENVIRONMENT_PACKAGES).optional();
 const SOFTWARE = {
   packages: Packages.describe(
-    'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, pip::NAME is a package of pip, and variable::NAME=value sets a variable',
+    'Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base, pip::NAME is a package of pip, variable::NAME=value sets a variable, and channel::NAME ranks a channel',
   ),
   base: Packages.describe(
     'The requested packages that `packages` is an edit of. Later changes by others then stay',

@@ -25,7 +25,11 @@ export const EnvironmentBuild = z.object({
 });
 export type EnvironmentBuild = z.infer<typeof EnvironmentBuild>;
 
-export const EnvironmentDeletion = z.object({ name: z.string(), versions: z.array(z.uuid()) });
+export const EnvironmentDeletion = z.object({
+  name: z.string(),
+  versions: z.array(z.uuid()),
+  tenantId: z.string().optional(),
+});
 
 export const environmentSteps = (kind: OperationKind): PlannedStep[] =>
   stepsOf(

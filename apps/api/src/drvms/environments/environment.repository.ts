@@ -40,6 +40,14 @@ export const environmentRepository = {
     for (const id of drvmIds) await sliceRepository.renewSpecsOfDrvm(tx, id);
   },
 
+  /** Notes the environments that the saved tasks of a DRVM have activated. No primary can tell while it is suspended. */
+  async noteSuspended(tx: Transaction, drvmId: string, names: readonly string[]): Promise<void> {
+    await tx.$executeRaw`INSERT INTO environment_departure (environment_id, drvm_id, stops)
+      SELECT e.id, d.id, d.stops FROM drvm d JOIN environment e ON e.tenant_id = d.tenant_id
+      WHERE d.id = ${drvmId}::uuid AND e.name = ANY(${names}::text[])
+      ON CONFLICT (drvm_id, environment_id) DO UPDATE SET stops = excluded.stops`;
+  },
+
   async remove(tx: Transaction, id: string): Promise<void> {
     const { tenantId } = await tx.environment.delete({ where: { id } });
     await sliceRepository.renewSpecsOfLinuxDrvms(tx, tenantId);

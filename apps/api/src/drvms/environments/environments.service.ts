@@ -12,6 +12,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { findTenant, readTenant } from '../../identity/tenants/tenants.service.js';
@@ -32,6 +33,7 @@ import { requireEnvironment } from '../state/drvm-environment.js';
 import { peopleSettingsOf, requireSiteAuthority } from '../state/drvm-people.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
+import { activatorsOf } from './activations.js';
 import {
   environmentRepository,
   environmentViews,
@@ -76,6 +78,7 @@ export class EnvironmentsService {
     private readonly specs: SpecPush,
     private readonly audit: AuditService,
     private readonly settings: SettingsService,
+    private readonly links: AgentLinks,
   ) {}
 
   async read(software: Software): Promise<PackageList> {
@@ -244,6 +247,7 @@ export class EnvironmentsService {
     requirePermission(actor, 'image:write');
     const { id, name, tenantId } = await this.database.as(actor, (tx) => findEnvironment(tx, reference));
     const [kind, subject] = ['environment.delete', `environment/${name}`] as const;
+    const activators = await activatorsOf(this.database.unrestricted, this.links, tenantId, name);
     const operationId = await this.database.system(async (tx) => {
       await lockTenant(tx, tenantId);
       await requireTurn(tx, tenantId, name, Number.POSITIVE_INFINITY);
@@ -257,12 +261,13 @@ export class EnvironmentsService {
           },
         );
       }
+      requireNotActivated(name, activators);
       const versions = await tx.environmentVersion.findMany({
         where: { environmentId: id },
         select: { id: true },
       });
       await environmentRepository.remove(tx, id);
-      const params = { name, versions: versions.map((version) => version.id) };
+      const params = { name, tenantId, versions: versions.map((version) => version.id) };
       return this.operations.startAudited(tx, { kind, subject, tenantId, params, actor });
     });
     return this.operations.show(actor, operationId);
@@ -290,6 +295,21 @@ export class EnvironmentsService {
     await Promise.all(drvm.slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
     return drvmViewOf(drvm);
   }
+}
+
+function requireNotActivated(name: string, { using, silent }: Record<'using' | 'silent', string[]>): void {
+  if (using.length > 0)
+    throw new DrvsError(
+      'StateConflict',
+      msg`jobs or logins have activated the environment ${name} in ${using.slice(0, MAX_NAMED).join(', ')}`,
+      { hint: 'Wait until they have ended, or end them. See `drvs job list` and `drvs ps`.' },
+    );
+  if (silent.length > 0)
+    throw new DrvsError(
+      'StateConflict',
+      msg`these DRVMs do not respond, and their jobs may use the environment ${name}: ${silent.slice(0, MAX_NAMED).join(', ')}`,
+      { hint: 'Try again when they run, or stop them.' },
+    );
 }
 
 /** Nodes that are off count too. The oldest glibc is preferred, because pip links what it compiles with the builder's. */

@@ -1,6 +1,6 @@
 /** Reads one entry of a list or a file: a match specification of conda, a requirement or an option of pip, or a variable. */
 import { PIP_BUILD, PIP_PREFIX, packageName, pipName } from '@drvs/contracts';
-import { HASH_OPTION, isRequested, VARIABLE_PREFIX } from './requested.js';
+import { CHANNEL_PREFIX, HASH_OPTION, isRequested, VARIABLE_PREFIX } from './requested.js';
 
 /** Why an entry must change. */
 export type Problem =
@@ -62,6 +62,8 @@ export const variableEntry = (text: string): Entry => checked({ spec: VARIABLE_P
 
 export function condaEntry(text: string): Entry {
   if (text.startsWith(VARIABLE_PREFIX)) return variableEntry(text.slice(VARIABLE_PREFIX.length));
+  if (text.startsWith(CHANNEL_PREFIX))
+    return isRequested(text) ? { channel: text.slice(CHANNEL_PREFIX.length) } : { problem: 'syntax' };
   if (text.startsWith(PIP_PREFIX)) return pipEntry(text.slice(PIP_PREFIX.length));
   return withHashes(text, matchEntry);
 }

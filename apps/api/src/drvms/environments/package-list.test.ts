@@ -30,6 +30,8 @@ describe('a list of packages', () => {
     ['pip::--target=/x', 'has an option of pip that cannot be used'],
     ['other::bwa', 'names a channel that the site does not allow'],
     ['variable::A=b', 'no package is named'],
+    ['channel::conda-forge', 'no package is named'],
+    ['six channel::../x', 'is not a package'],
     ['./local.conda', 'names a local path'],
     [' ', 'no package is named'],
   ])('refuses %j', (text, message) => {
@@ -64,6 +66,8 @@ describe('an environment.yml', () => {
   it('from Windows loses what belongs to Windows and to other channels, and says so', () => {
     const list = readEnvironmentFile(FROM_WINDOWS, { channels: ['more', 'lab'] });
     expect(specsOf(list)).toEqual([
+      'channel::conda-forge',
+      'channel::lab',
       'numpy=2.1.3',
       'scipy>=1.13=py*',
       'pip::tomli>=2; python_version < "3.11"',
@@ -109,6 +113,18 @@ describe('an environment.yml', () => {
     expect(requestedParts(specsOf(list)).variables).toEqual(['A=010', 'B=x, $y # z', 'C=']);
     expect(specsOf(readPackages(specsOf(list)))).toEqual(specsOf(list));
     expect(noticesOf(list)).toEqual(['sections that conda does not know are ignored (lines: 6)']);
+  });
+
+  it('keeps the order of its channels, also in the form for a change', () => {
+    const sources = { channels: ['more', 'lab'] };
+    const list = readEnvironmentFile('channels: [lab, conda-forge]\ndependencies: [six]', sources);
+    expect(readPackages([...specsOf(list), 'bwa'], sources)).toMatchObject({
+      packages: ['channel::lab', 'channel::conda-forge', 'six', 'bwa'].map((spec) => ({ spec })),
+      channels: ['lab', 'conda-forge', 'more'],
+    });
+    expect(() => readPackages(specsOf(list))).toThrow(
+      '"channel::lab" names a channel that the site does not allow',
+    );
   });
 
   it('leaves out a channel only if that cannot change a package', () => {

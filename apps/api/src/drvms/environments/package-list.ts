@@ -13,7 +13,7 @@ import {
 } from '@drvs/contracts';
 import { isDefaults } from './exported-entries.js';
 import { condaEntry, type Entry, type Omission, type Problem } from './package-entry.js';
-import { isPackage, VARIABLE_PREFIX } from './requested.js';
+import { CHANNEL_PREFIX, isPackage, VARIABLE_PREFIX } from './requested.js';
 
 export interface RequestedPackage {
   /** As in requested.ts. */
@@ -215,8 +215,12 @@ export function listOf(written: readonly ReadEntry[], sources: Sources, field: s
     channel ? { channel, spec, line, used: usedChannel(channel, allowed) } : [],
   );
   // The channel of one package gets no priority for the others.
-  const ranked = named.filter(({ spec }) => spec === undefined);
-  const bySpec = new Map<string, RequestedPackage>();
+  const ranked = named.flatMap(({ spec, used, line }) => (spec === undefined && used ? { used, line } : []));
+  // The list records their order, so that an edit of it keeps that.
+  const recorded = ranked.some(({ used }) => used !== DEFAULT_CHANNEL) ? ranked : [];
+  const bySpec = new Map<string, RequestedPackage>(
+    recorded.map(({ used, line }) => [CHANNEL_PREFIX + used, { spec: CHANNEL_PREFIX + used, line }]),
+  );
   for (const { spec: plain, channel, line } of entries) {
     if (plain === undefined) continue;
     const used = channel && usedChannel(channel, allowed);
@@ -240,7 +244,7 @@ export function listOf(written: readonly ReadEntry[], sources: Sources, field: s
   ];
   return {
     packages: [...bySpec.values()],
-    channels: [...new Set([...ranked.flatMap(({ used }) => used ?? []), DEFAULT_CHANNEL, ...allowed])],
+    channels: [...new Set([...ranked.map(({ used }) => used), DEFAULT_CHANNEL, ...allowed])],
     leftOutChannels,
     notices: notices.flatMap(([text, of]) => (of.length > 0 ? withLines(text, of, MAX_LINES_IN_NOTICE) : [])),
   };

@@ -1,12 +1,14 @@
 /**
  * What a version was asked to have, as one list of texts. People edit that list, and backups store it:
  *
- *     numpy=2.1    pip::six==1.16 --hash=sha256:…    pip::--pre    variable::NAME=value
+ *     numpy=2.1    pip::six==1.16 --hash=sha256:…    pip::--pre    variable::NAME=value    channel::bioconda
  */
-import { hashKeyOf, PackageHash, PackageSpec, PIP_PREFIX, PipOption } from '@drvs/contracts';
+import { ChannelName, hashKeyOf, PackageHash, PackageSpec, PIP_PREFIX, PipOption } from '@drvs/contracts';
 import { z } from 'zod';
 
 export const VARIABLE_PREFIX = 'variable::';
+/** These entries are in falling order of priority. */
+export const CHANNEL_PREFIX = 'channel::';
 export const HASH_OPTION = ' --hash=';
 /** A package can have hundreds of hashes. */
 export const MAX_REQUESTED_LENGTH = 65_536;
@@ -25,7 +27,7 @@ interface RequestedParts {
 }
 
 export const isPackage = (text: string): boolean =>
-  !text.startsWith(VARIABLE_PREFIX) && !text.startsWith(`${PIP_PREFIX}-`);
+  ![VARIABLE_PREFIX, CHANNEL_PREFIX, `${PIP_PREFIX}-`].some((prefix) => text.startsWith(prefix));
 
 export const withoutHashes = (text: string): string => text.split(HASH_OPTION, 1)[0]!;
 
@@ -52,6 +54,7 @@ export function isRequested(text: string): boolean {
   const { packages, hashes, pipOptions, variables } = requestedParts([text]);
   return (
     text.length <= MAX_REQUESTED_LENGTH &&
+    (!text.startsWith(CHANNEL_PREFIX) || ChannelName.safeParse(text.slice(CHANNEL_PREFIX.length)).success) &&
     z.array(PackageSpec).safeParse(packages).success &&
     z.array(PackageHash).safeParse(Object.values(hashes).flat()).success &&
     z.array(PipOption).safeParse(pipOptions).success &&

@@ -7,6 +7,7 @@ import { type PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { environmentRepository } from '../environments/environment.repository.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { deletePoolFolder } from '../state/pool-folder.js';
@@ -47,8 +48,11 @@ export class StopSteps {
     const saved = await this.saveAtPrimary(context, memoryBytes, options);
     return {
       output: saved ?? {},
-      settle: (tx) =>
-        drvmRepository.revise(tx, context.drvmId, { wantedState: 'stopped', suspendedAt: new Date() }),
+      settle: async (tx) => {
+        await drvmRepository.revise(tx, context.drvmId, { wantedState: 'stopped', suspendedAt: new Date() });
+        if (saved?.environments)
+          await environmentRepository.noteSuspended(tx, context.drvmId, saved.environments);
+      },
     };
   }
 

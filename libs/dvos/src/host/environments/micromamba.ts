@@ -11,11 +11,13 @@ import {
 import { z } from 'zod';
 import { INSTALLER } from './sandbox.js';
 
-const MAX_VARIABLES = 200;
-const MAX_VARIABLE_LENGTH = 4_096;
+/** The variables are part of the spec of every DRVM that may activate the environment. */
+const MAX_VARIABLES_KIB = 64;
 /** Tasks have their own. The others belong to the shell that ran the scripts. */
 const NOT_TAKEN =
-  /^(PATH|HOME|PWD|OLDPWD|SHLVL|_|LC_ALL|CONDA_PREFIX|CONDA_BACKUP_\w*|xml_catalog_files_\w*)$/;
+  /^(PATH|HOME|PWD|OLDPWD|SHLVL|_|LC_ALL|DRVS_\w*|CONDA_PREFIX|CONDA_BACKUP_\w*|xml_catalog_files_\w*)=/;
+/** It stands for a task's own PATH while the activation scripts run. */
+const SYSTEM_PATH = '/usr/bin:/bin';
 
 export const createCommand = (
   { version, channels }: { version: string; channels: readonly string[] },
@@ -147,7 +149,7 @@ function jsonOrNull(text: string): unknown {
 }
 
 /** For bash, with CONDA_PREFIX set. */
-export const ACTIVATE = `export PATH=$CONDA_PREFIX/bin:/usr/bin:/bin
+export const ACTIVATE = `export PATH=$CONDA_PREFIX/bin:${SYSTEM_PATH}
 for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$script" ] || . "$script" >&2; done`;
 
 /** Prints the variables that the packages' activation scripts set, each ended by NUL. */
@@ -156,10 +158,33 @@ export const activationCommand = (version: string): string[] => [
   `${ACTIVATE}\n/usr/bin/env -0`,
 ];
 
-export const readVariables = (output: string): string[] =>
-  output
-    .split('\0')
-    .filter((variable) => /^[A-Za-z_]\w*=\P{Cc}+$/u.test(variable) && variable.length <= MAX_VARIABLE_LENGTH)
-    .filter((variable) => !NOT_TAKEN.test(variable.split('=', 1)[0]!))
-    .sort()
-    .slice(0, MAX_VARIABLES);
+/** Reads the output of `activationCommand`. */
+export function readVariables(output: string, version: string): string[] {
+  const all = output.split('\0');
+  const path = all.find((variable) => variable.startsWith('PATH='))?.slice('PATH='.length) ?? '';
+  const variables = [
+    ...all.filter((variable) => /^[A-Za-z_]\w*=/.test(variable) && !NOT_TAKEN.test(variable)),
+    ...pathVariables(path, `${environmentPrefix(version)}/bin`),
+  ].sort();
+  if (Buffer.byteLength(variables.join('')) <= MAX_VARIABLES_KIB * 1024) return variables;
+  const [largest] = variables.toSorted((a, b) => b.length - a.length)[0]!.split('=', 1);
+  throw new DrvsError(
+    'PayloadTooLarge',
+    msg`the packages set more than ${MAX_VARIABLES_KIB} KiB of variables, and the largest is ${largest!}`,
+    { hint: 'Nothing was changed. Remove the package that sets this variable.' },
+  );
+}
+
+/** Splits the PATH that the scripts have left into the entries before a task's own PATH, and those after it. */
+function pathVariables(path: string, bin: string): string[] {
+  const system = SYSTEM_PATH.split(':');
+  const entries = path.split(':');
+  const at = entries.lastIndexOf(system[0]!);
+  const added = (some: string[]): string[] => some.filter((entry) => entry !== '' && !system.includes(entry));
+  const front = [...new Set([...added(at < 0 ? entries : entries.slice(0, at)), bin])].join(':');
+  const end = at < 0 ? '' : added(entries.slice(at)).join(':');
+  return [
+    ...(front === bin ? [] : [`DRVS_ENVIRONMENT_PATH=${front}`]),
+    ...(end === '' ? [] : [`DRVS_ENVIRONMENT_PATH_END=${end}`]),
+  ];
+}

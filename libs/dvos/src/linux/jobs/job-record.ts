@@ -41,6 +41,8 @@ export const Submission = z.object({
   array: z
     .object({ count: z.int(), min: z.int(), max: z.int(), step: z.int(), maxRunning: z.int().optional() })
     .optional(),
+  /** The names of the software environments that were activated in its submitter's shell. */
+  activated: z.array(z.string()).optional(),
   notices: z.array(z.string()).optional(),
   /** The task in which an interactive job's command waits. */
   callerPid: z.int().optional(),

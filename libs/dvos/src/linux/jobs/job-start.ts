@@ -6,6 +6,7 @@ import { logFailure } from '../../driver/log-failure.js';
 import type { Command } from '../../supervisor/init/command.js';
 import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
 import type { Task } from '../../supervisor/primary/task.js';
+import { requireInherited } from '../activated-environments.js';
 import { shellOfScript } from '../environment-commands.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { type CapacityDeps, jobSlices, misfitOf } from './capacity.js';
@@ -129,6 +130,7 @@ async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promis
   const [head, ...others] = tasks as [Task, ...Task[]];
   const { kind, id } = jobs.table.submissionOf(job);
   await jobs.table.save(job);
+  requireInherited(deps.spec().linux, jobs.table.submissionOf(job));
   await files.requireRoom();
   const blame =
     ({ record }: Task) =>

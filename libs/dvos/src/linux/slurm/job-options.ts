@@ -2,6 +2,7 @@
 
 import { signalNamed } from '../../processes/signals.js';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
+import { inheritedEnvironments } from '../activated-environments.js';
 import { defaultMemoryPerCpuMiB, jobSlices, nodeNamesOf } from '../jobs/capacity.js';
 import { definedOf, PARTITION } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
@@ -33,7 +34,7 @@ const MAIL_TYPES = ['NONE', 'BEGIN', 'END', 'FAIL', 'REQUEUE', 'ALL', 'TIME_LIMI
 export function newJobOf(
   deps: SlurmDeps,
   options: Options,
-  { user, personId, token, cwd }: Invocation,
+  { user, personId, token, cwd, env }: Invocation,
   defaultName: string,
   /** The caller applies `--qos`. */
   appliesQos = false,
@@ -71,6 +72,7 @@ export function newJobOf(
       account: textOf(options, 'account'),
       warning: parsed(options, 'signal', parseWarning),
       mailTypes,
+      activated: inheritedEnvironments(deps.spec().linux, env),
       notices: notices.length > 0 ? notices : undefined,
     },
     job: {

@@ -3,6 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
+import { noteActivation } from '../activated-environments.js';
 import { apptainer, runSif } from '../apptainer/command.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { TASK_USER } from '../jobs/job-environment.js';
@@ -28,6 +29,7 @@ import { followStep } from './step-follow.js';
 const COMMANDS = new Map<string, SlurmCommand>(
   Object.entries({
     apptainer,
+    'drvs-activate': noteActivation,
     singularity: apptainer,
     'run-singularity': runSif,
     sacct,

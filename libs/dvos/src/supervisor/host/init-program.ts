@@ -15,6 +15,7 @@ const GUEST_COMMANDS = [
   'on-ssh',
   'nodes',
   'tasks',
+  'drvs-activate',
   'drvs-job',
   'drvs-login',
   'drvs-terminal',

@@ -9,6 +9,7 @@ export const variablePairs = (variables: readonly string[] = []): [string, strin
 export function imageEnvironment(variables: readonly string[] = []): Record<string, string> {
   const pairs = variablePairs(variables);
   const environment = Object.fromEntries(pairs.filter(([name]) => !IGNORED.includes(name)));
-  if (environment.PATH) environment.PATH = `/home/.local/bin:/.drvs/bin/slurm:${environment.PATH}:/.drvs/bin`;
+  if (environment.PATH)
+    environment.PATH = `/home/.local/bin:/.drvs/bin/slurm:${environment.PATH}:/.drvs/bin:/etc/drvs/conda/bin`;
   return environment;
 }

@@ -31,7 +31,7 @@ const DEFAULT_ENVIRONMENT = {
   LOGNAME: 'user',
   SHELL: '/bin/bash',
   LANG: 'C.UTF-8',
-  PATH: '/home/.local/bin:/.drvs/bin/slurm:/usr/local/bin:/usr/bin:/bin:/.drvs/bin',
+  PATH: '/home/.local/bin:/.drvs/bin/slurm:/usr/local/bin:/usr/bin:/bin:/.drvs/bin:/etc/drvs/conda/bin',
 };
 
 interface LauncherDeps

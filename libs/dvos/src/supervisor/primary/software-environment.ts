@@ -15,6 +15,9 @@ export const BASH_SETUP = '/etc/drvs/bash-env.sh';
 
 export type SoftwareSpec = Pick<LinuxSpec, 'environment' | 'otherEnvironments'>;
 
+/** Reports the activation of an environment to the primary (linux/activated-environments.ts). */
+export const ACTIVATE_PROGRAM = '/.drvs/bin/drvs-activate';
+
 /** Those that a shell can activate. */
 export const environmentsOf = ({
   environment,
@@ -40,6 +43,10 @@ export function softwareVariables(environment: EnvironmentSpec | undefined): Rec
   };
 }
 
+/** The entries of the PATH that precede the image's. @param variables of `softwareVariables` */
+export const pathFrontOf = (variables: Record<string, string>): string =>
+  variables.DRVS_ENVIRONMENT_PATH ?? `${variables.DRVS_ENVIRONMENT}/bin`;
+
 /** What the environments change in a task's variables. @param image those variables without them */
 export function softwareEnvironment(
   spec: SoftwareSpec | undefined,
@@ -47,10 +54,11 @@ export function softwareEnvironment(
 ): Record<string, string> {
   if (environmentsOf(spec).length === 0) return {};
   const variables = softwareVariables(spec?.environment);
-  const bin = variables.DRVS_ENVIRONMENT ? `${variables.DRVS_ENVIRONMENT}/bin:` : '';
+  const front = variables.DRVS_ENVIRONMENT ? `${pathFrontOf(variables)}:` : '';
+  const path = image.PATH.replace(PATH_ANCHOR, () => PATH_ANCHOR + front);
   return {
     ...variables,
-    PATH: `${image.PATH.replace(PATH_ANCHOR, PATH_ANCHOR + bin)}:${CONDA_FOLDER}/bin`,
+    PATH: [path, variables.DRVS_ENVIRONMENT_PATH_END ?? []].flat().join(':'),
     BASH_ENV: BASH_SETUP,
     ...(image.BASH_ENV && { DRVS_BASH_ENV: image.BASH_ENV }),
   };

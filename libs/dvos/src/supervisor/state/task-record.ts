@@ -101,6 +101,8 @@ export const TaskRecord = z.object({
   application: z.string().optional(),
   /** The version of the software environment with which that application has started; null for none. */
   environment: z.uuid().nullable().optional(),
+  /** The names of the software environments that its shells have activated. */
+  activated: z.array(z.string()).optional(),
   /** Of an application of the site, as it was defined when this instance started. */
   siteApplication: z
     .object({ title: z.string(), port: z.int(), startSeconds: z.int().optional() })

@@ -1,0 +1,56 @@
+/** Tracks the environments that tasks and jobs have activated by name. The API does not delete those. */
+import { DrvsError, environmentPrefix, msg } from '@drvs/contracts';
+import { environmentsOf, type SoftwareSpec } from '../supervisor/primary/software-environment.js';
+import type { TaskTable } from '../supervisor/primary/task-table.js';
+import { JobError } from './jobs/job-error.js';
+import type { Submission } from './jobs/job-record.js';
+import type { JobTable } from './jobs/job-table.js';
+import { type SlurmCommand, SUCCESS } from './slurm/invocation.js';
+
+const offers = (spec: SoftwareSpec | undefined, name: string): boolean =>
+  environmentsOf(spec).some((each) => each.name === name);
+
+/** `drvs-activate NAME`, which `conda` and `module` run. The task counts until it ends, since its programs may outlive the shell. */
+export const noteActivation: SlurmCommand = async (deps, { pid, args: [name = ''] }) => {
+  if (!offers(deps.spec().linux, name))
+    throw new JobError(`this DRVM has no environment ${name.slice(0, 100)}. See \`conda env list\`.`, {
+      prefix: 'drvs: ',
+    });
+  const task = deps.table.known(pid);
+  if (task.record.activated?.includes(name)) return SUCCESS;
+  task.record.activated = [...(task.record.activated ?? []), name];
+  deps.table.saveLater(task);
+  return SUCCESS;
+};
+
+/** The environments that a new job inherits with its submitter's variables. A module of Lmod sets only conda's. */
+export function inheritedEnvironments(
+  { otherEnvironments = [] }: SoftwareSpec = {},
+  env: Readonly<Record<string, string>> = {},
+): string[] | undefined {
+  const names = [
+    env.DRVS_ENVIRONMENT_NAME,
+    env.CONDA_PREFIX?.startsWith(environmentPrefix('')) && env.CONDA_DEFAULT_ENV,
+  ];
+  const inherited = otherEnvironments.flatMap(({ name }) => (names.includes(name) ? name : []));
+  return inherited.length > 0 ? inherited : undefined;
+}
+
+/** An environment can be deleted while the DRVM is stopped. Without it, a job would run the image's programs of the same names. */
+export function requireInherited(spec: SoftwareSpec | undefined, { activated = [] }: Submission): void {
+  const name = activated.find((each) => !offers(spec, each));
+  if (name === undefined) return;
+  throw new DrvsError(
+    'InvalidInput',
+    msg`the environment ${name}, which was active at the submission, is gone; submit the job again`,
+  );
+}
+
+/** @returns undefined if there is none */
+export function activatedEnvironments(tasks: TaskTable, jobs: JobTable): string[] | undefined {
+  const names = new Set([
+    ...tasks.alive().flatMap(({ record }) => record.activated ?? []),
+    ...jobs.active().flatMap((job) => jobs.submissionOf(job).activated ?? []),
+  ]);
+  return names.size > 0 ? [...names] : undefined;
+}
