@@ -80,13 +80,23 @@ export function containerTests() {
     );
   });
 
+  test('a missing destination in the home or in /tmp is created, as Apptainer does', async () => {
+    const binds = '-B input:$HOME/new/data,input/table:/tmp/new/table';
+    expect(
+      await sh(
+        'ana',
+        `apptainer exec ${binds} one.sif cat new/data/table /tmp/new/table; stat -c '%U %F' new/data /tmp/new/table`,
+      ),
+    ).toBe('42\n42\nana directory\nana regular empty file\n');
+  });
+
   test('what cannot work is refused by name', async () => {
     const refusals = {
       'exec --fakeroot one.sif true': '--fakeroot is not supported',
       'pull x': 'apptainer pull is not supported',
       'exec docker://debian true': 'docker:// is not supported',
       'exec -B .:/data:z one.sif true': 'bind option z',
-      'exec -B /tmp:/home/ana/none one.sif true': 'cannot be bound at /home/ana/none',
+      'exec -B /tmp:/home/beto/none one.sif true': 'cannot create the bind destination /home/beto/none',
       'exec -B none:/data one.sif true': 'does not exist',
       'exec -B .:/proc one.sif true': 'nothing can be bound at /proc',
       'exec -B .:/home/ana/devices one.sif true': 'nothing can be bound at /dev',

@@ -127,6 +127,17 @@ static void keep_capabilities(uint32_t set) {
 static const char *const GUARDED[] = {"/dev", IDENTITY_FOLDER, IDENTITY_LIBRARY, GLIBC_CONTAINER_LIBRARY, MUSL_CONTAINER_LIBRARY, "/proc"};
 enum { GUARDED_COUNT = sizeof GUARDED / sizeof *GUARDED };
 
+/* As in Apptainer, a missing destination in a bound folder is created there, and stays. */
+static void create_destination(int tree, char *path) {
+  struct stat source;
+  if (access(path, F_OK) == 0 || fstat(tree, &source) < 0) return;
+  for (char *slash = path; (slash = strchr(slash + 1, '/')); *slash = '/') {
+    *slash = 0;
+    mkdir(path, 0755);
+  }
+  if ((S_ISDIR(source.st_mode) ? mkdir(path, 0755) : mknod(path, S_IFREG | 0644, 0)) < 0 && errno != EEXIST) err(1, "cannot create the bind destination %s", path);
+}
+
 /* Both ends of each bind are looked up with the person's rights: the sources in the task, and the destinations in the container. */
 static void change_root(const char *point, char *ids, char **binds) {
   must(unshare(CLONE_NEWNS) ?: mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), "create a mount namespace");
@@ -150,6 +161,7 @@ static void change_root(const char *point, char *ids, char **binds) {
   must(syscall(SYS_pivot_root, ".", ".") ?: umount2(".", MNT_DETACH) ?: chdir("/"), "change the root");
   for (int at = 0; at < count; at++, binds += 3) {
     struct statvfs system;
+    create_destination(trees[at], binds[2]);
     if (attach(trees[at], binds[2]) < 0) err(1, "%s cannot be bound at %s", binds[1], binds[2]);
     if (strcmp(binds[0], "ro") != 0) continue;
     must(statvfs(binds[2], &system), "examine a bind");

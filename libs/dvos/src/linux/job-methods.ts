@@ -2,7 +2,6 @@
 
 import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
-import { containersOf } from './apptainer/container-tasks.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
 import type { Borrowing } from './jobs/borrowing.js';
 import { totalChargeOf } from './jobs/budgets.js';
@@ -101,7 +100,7 @@ export function jobMethods(
     'job.previewRequeue': ({ node }) =>
       requeueableOn(deps, node)
         .flatMap((job) => tasksOf(deps.table, job))
-        .flatMap((task) => (task ? [task, ...containersOf(deps, task)] : []))
+        .flatMap((task) => (task ? [task, ...deps.table.containersOf(task.pid)] : []))
         .map(({ pid }) => pid),
     async 'job.requeueOn'({ node }) {
       const there = requeueableOn(deps, node);

@@ -18,8 +18,6 @@ export async function findContainer(
   throw new DrvsError('StateConflict', 'it has ended');
 }
 
-export const containersOf = ({ table }: Parts<'table'>, { pid }: Task): Task[] => table.containersOf(pid);
-
 /** At the end of a job's task: its containers end too, and a container's use and its kill for lack of memory count for its caller. */
 export function settleContainers({ table, tasks }: Parts<'table' | 'tasks'>, ended: Task): void {
   const { record } = ended;

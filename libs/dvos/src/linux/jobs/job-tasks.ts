@@ -1,7 +1,6 @@
 import type { JobPart } from '@drvs/policy';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { TaskTable } from '../../supervisor/primary/task-table.js';
-import { containersOf } from '../apptainer/container-tasks.js';
 import type { JobDeps } from './job-deps.js';
 import { recordMove, recordUse } from './job-profile.js';
 import { elapsedMsOf, type Job, sizeOf } from './job-record.js';
@@ -16,7 +15,7 @@ export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[
 /** A task, its containers, and theirs. */
 export const withContainers = (deps: { table: TaskTable }, task: Task): Task[] => [
   task,
-  ...containersOf(deps, task).flatMap((container) => withContainers(deps, container)),
+  ...deps.table.containersOf(task.pid).flatMap((container) => withContainers(deps, container)),
 ];
 
 /** With their containers. The script's task is first. */
@@ -40,7 +39,7 @@ export function heldPartsOf({ jobs, table }: JobDeps<'table'>, job: Job): (JobPa
 export function measure({ jobs, table, files }: JobDeps<'table' | 'files'>, job: Job): void {
   const run = job.run!;
   const tasks = tasksOf(table, job).filter((task) => task !== undefined);
-  const charged = tasks.flatMap((task) => [task, ...containersOf({ table }, task)]);
+  const charged = tasks.flatMap((task) => [task, ...table.containersOf(task.pid)]);
   const sum = (of: (task: Task) => number): number => charged.reduce((all, task) => all + of(task), 0);
   for (const part of run.parts) {
     const node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;

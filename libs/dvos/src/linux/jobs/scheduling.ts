@@ -15,7 +15,6 @@ import {
 } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { containersOf } from '../apptainer/container-tasks.js';
 import { Budgets } from './budgets.js';
 import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
@@ -362,7 +361,7 @@ export class Scheduling {
 
   #pauseMsOf(task: Task | undefined): number | undefined {
     if (task?.state !== 'running' || task.record.pinned || task.destination !== undefined) return undefined;
-    if (containersOf(this.deps, task).length > 0) return undefined;
+    if (this.deps.table.containersOf(task.pid).length > 0) return undefined;
     if (performance.now() < (this.#movedAtMs.get(task) ?? -MOVE_COOL_DOWN_MS) + MOVE_COOL_DOWN_MS)
       return undefined;
     const { pauseMsFixed, pauseMsPerMiB } = capabilitiesOf('linux').migration!.cost;
