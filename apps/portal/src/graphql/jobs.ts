@@ -69,6 +69,7 @@ export const JobQuery = graphql(`
       gpus
       peakMemoryMiB
       nodes
+      pids
       restarts
       exitCode
       signal

@@ -5,10 +5,12 @@ import type { ReactNode } from 'react';
 import Link from './link';
 import { SmallButton } from './small';
 
-export function SshCommand({ port, drvm }: { port: number; drvm: string }): ReactNode {
+/** @param props.host a job's host name, to which the command jumps */
+export function SshCommand({ port, drvm, host }: { port: number; drvm: string; host?: string }): ReactNode {
   const t = useTranslations('applications');
   const tCopy = useTranslations('shownOnce');
-  const command = `ssh -p ${port} ${drvm}@${location.hostname}`;
+  const login = `${drvm}@${location.hostname}`;
+  const command = host ? `ssh -J ${login}:${port} ${host}` : `ssh -p ${port} ${login}`;
   return (
     <Group gap="xs">
       <Code>{command}</Code>

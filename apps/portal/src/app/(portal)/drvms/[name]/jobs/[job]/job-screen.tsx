@@ -14,6 +14,7 @@ import { FoundDrvm } from '../../found-drvm';
 import { JobState } from '../job-tables';
 import { JobActions } from './job-actions';
 import { JobFacts, JobWait } from './job-facts';
+import { JobSsh } from './job-ssh';
 import { JobOutput, JobScript } from './job-texts';
 
 const JobUse = dynamic(() => import('./job-use').then((loaded) => loaded.JobUse), { ssr: false });
@@ -70,6 +71,7 @@ function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): 
         </Text>
       </Group>
       {report.wait && <JobWait job={job} wait={report.wait} />}
+      <JobSsh drvm={drvm.name} job={job} />
       {job.startedAt && <JobUse job={job} report={report} />}
       <SimpleGrid cols={{ base: 1, md: 2 }}>
         <JobFacts job={job} report={report} />
