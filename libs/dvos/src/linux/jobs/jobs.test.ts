@@ -10,6 +10,7 @@ import { applyReport } from '../../supervisor/primary/usage.js';
 import { jobMethods } from '../job-methods.js';
 import { Attempt } from '../migration/attempt.js';
 import { LinuxPrimary } from '../primary.js';
+import { sshare } from '../slurm/fair-share.js';
 import { sacct } from '../slurm/sacct.js';
 import { sacctmgr } from '../slurm/sacctmgr.js';
 import { scancel } from '../slurm/scancel.js';
@@ -345,7 +346,7 @@ async function slurm(user: string, line: string): Promise<string> {
   const [name, ...args] = line.split(' ');
   const { jobs, runs, scheduling, system } = primary;
   const deps = { ...system.parts, jobs, runs, scheduling };
-  const reply = await { sacct, sacctmgr, scancel, scontrol, squeue }[name](deps, {
+  const reply = await { sacct, sacctmgr, scancel, scontrol, squeue, sshare }[name](deps, {
     args,
     user,
     manages: user === 'carla',
@@ -726,8 +727,12 @@ describe('a project', () => {
     expect(await listed()).toBe('optics\nlenses');
     await submit(1, { user: 'beto', account: 'root' });
     linux.projects = [];
+    expect(await listed()).toBe('');
+    expect(await slurm('ana', 'sshare -U --format Account%256 --noheader')).toBe('');
+    expect(await slurm('ana', 'sshare -UnP --format User')).toBe('ana');
+    expect(await slurm('beto', 'sacctmgr -nP -s list user beto format=account%256')).toBe('root');
     await submit(1, { account: 'former' });
-    expect(await listed()).toBe('root\nformer');
+    expect(await listed()).toBe('former');
   });
 
   test('past its budget holds new jobs until that is raised, and ends none', async () => {

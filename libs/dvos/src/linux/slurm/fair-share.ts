@@ -1,12 +1,12 @@
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { sharesOf } from '../jobs/job-usage.js';
-import { ACCOUNT } from '../jobs/projects.js';
+import { ACCOUNT, projectsOf } from '../jobs/projects.js';
 import { columnsOf, comparing, constantFields, Field, linesOf } from './columns.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { FAIR_SHARE_WEIGHT, inOrder, Listed, priorityOf, selectJobs } from './job-selection.js';
 import { OptionReader } from './options.js';
 import { userOf } from './squeue-fields.js';
-import { selectFields, tableFields, tableLines } from './tables.js';
+import { selectFields, type TableField, tableFields, tableLines } from './tables.js';
 
 /** `sprio` and `sshare`. A job's priority is its person's fair share. */
 
@@ -64,6 +64,13 @@ export const peopleOf = ({ jobs, people }: SlurmDeps, asker: string): string[] =
     ...new Set([asker, ...jobs.table.accounts.keys(), ...(people.table?.all.map(({ name }) => name) ?? [])]),
   ].sort();
 
+/**
+ * Without projects any account is valid, as on a Slurm without associations, which lists none. Tools that read only the
+ * accounts would take the placeholder `root` for the only valid one.
+ */
+export const asksForValidAccounts = (deps: SlurmDeps, fields: readonly TableField<never>[]): boolean =>
+  projectsOf(deps).length === 0 && fields.every(([name]) => name === 'Account');
+
 export const sshare: SlurmCommand = (deps, { args, user: asker }) => {
   const { options } = SSHARE.read(args);
   const wanted = options
@@ -93,11 +100,10 @@ export const sshare: SlurmCommand = (deps, { args, user: asker }) => {
   const usual = options.has('long')
     ? 'Account,User,RawShares,NormShares,RawUsage,NormUsage,EffectvUsage,FairShare,LevelFS,GrpTRESMins,TRESRunMins'
     : 'Account,User,RawShares,NormShares,RawUsage,EffectvUsage,FairShare';
-  return {
-    lines: tableLines(
-      selectFields(fields, options.get('format') ?? usual),
-      [...(options.has('Users') ? [] : ['']), ...people],
-      options,
-    ),
-  };
+  const columns = selectFields(fields, options.get('format') ?? usual);
+  const rows = [
+    ...(options.has('Users') ? [] : ['']),
+    ...(asksForValidAccounts(deps, columns) ? [] : people),
+  ];
+  return { lines: tableLines(columns, rows, options) };
 };

@@ -6,7 +6,7 @@ import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { ACCOUNT, isMember, projectsOf } from '../jobs/projects.js';
 import { formatDuration } from '../jobs/times.js';
-import { peopleOf } from './fair-share.js';
+import { asksForValidAccounts, peopleOf } from './fair-share.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader } from './options.js';
 import { selectFields, tableFields, tableLines } from './tables.js';
@@ -82,7 +82,14 @@ export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
     format,
     tableFields(Object.values(ENTITIES).join(' '), values),
   );
-  return { lines: tableLines(fields, rows, options) };
+  const isOfPeople = entity !== 'accounts' && asksForValidAccounts(deps, fields);
+  return {
+    lines: tableLines(
+      fields,
+      isOfPeople ? rows.filter(({ user, account }) => !user || account) : rows,
+      options,
+    ),
+  };
 };
 
 /** Without a user, it stands for the account itself. */
@@ -96,12 +103,11 @@ interface Row {
 function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly string[]): Row[] {
   const associationsOf = (user: string): Row[] => {
     const own = projectsOf(deps).filter((project) => user === '' || isMember(deps, project, { user }));
+    const used = projectsOf(deps).length === 0 ? usedAccounts(deps, user) : [];
     return [
-      ...(user === '' || own.length === 0 ? [{ user }] : []),
+      ...(user === '' || (own.length === 0 && !used.includes(ACCOUNT)) ? [{ user }] : []),
       ...own.map((project) => ({ user, project })),
-      ...(projectsOf(deps).length === 0
-        ? usedAccounts(deps, user).map((account) => ({ user, account }))
-        : []),
+      ...used.map((account) => ({ user, account })),
     ];
   };
   if (entity === 'users') return users.map((user) => associationsOf(user)[0]!);
@@ -114,7 +120,7 @@ const usedAccounts = ({ jobs }: SlurmDeps, user: string): string[] => [
   ...new Set(
     jobs.table.all().flatMap((job) => {
       const submission = jobs.table.submissionOf(job);
-      return (submission.user === user && submission.account !== ACCOUNT && submission.account) || [];
+      return (submission.user === user && submission.account) || [];
     }),
   ),
 ];
