@@ -111,6 +111,7 @@ static _Noreturn void execute_rest(void) {
   char pid[16];
   snprintf(pid, sizeof pid, "%d", getpid());
   if (!*(getenv("SLURM_TASK_PID") ?: "-")) setenv("SLURM_TASK_PID", pid, 1);
+  step_memory_take_limit();
   execvp(take(), arguments);
   int error = errno;
   bool lacks_interpreter = error == ENOENT && strchr(*arguments, '/') && access(*arguments, F_OK) == 0;

@@ -18,6 +18,8 @@
 
 /* Sent to init with the pid of a helper process, which init then kills when the command ends. */
 #define SIGHELPER SIGRTMIN
+/* Sent to init when a step with a memory limit starts. */
+#define SIGSTEP_MEMORY (SIGRTMIN + 1)
 
 /* buffer.c: a queue of bytes that grows as needed. Its user limits the size. */
 typedef struct {

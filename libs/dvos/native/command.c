@@ -21,7 +21,7 @@ static int execute_error = -1;
 
 void command_open(void) {
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  signal_fd = open_signal_fd((int[]){SIGCHLD, SIGHELPER, 0});
+  signal_fd = open_signal_fd((int[]){SIGCHLD, SIGHELPER, SIGSTEP_MEMORY, 0});
 }
 
 bool command_is_started(void) { return phase != WAITING; }
@@ -115,6 +115,7 @@ static void reap(void *unused) {
   struct signalfd_siginfo signal;
   while (read(signal_fd, &signal, sizeof signal) > 0) {
     if ((int)signal.ssi_signo == SIGHELPER && signal.ssi_code == SI_QUEUE) owes_warning = (helper = signal.ssi_int) > 0;
+    if ((int)signal.ssi_signo == SIGSTEP_MEMORY) step_memory_start();
   }
   pid_t child;
   int new_status;

@@ -45,6 +45,7 @@ int init_main(void) {
   channels_open();
   for (;;) {
     command_watch();
+    step_memory_watch();
     streams_watch();
     caller_watch();
     channels_watch();

@@ -38,6 +38,10 @@ void command_signal(int number);
 void command_hang_up(void);
 void command_report_again(void);
 
+/* step-memory.c */
+void step_memory_start(void);
+void step_memory_watch(void);
+
 /* execute.c */
 bool command_parse(Command *command, const uint8_t *body, size_t length);
 _Noreturn void execute(Command *command, const int streams[STREAMS], int report_fd);

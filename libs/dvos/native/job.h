@@ -33,6 +33,9 @@ void ranks_limit_wait(int seconds);
 /* Once, when all have ended: their wait statuses, separated by spaces. Otherwise NULL. */
 const char *ranks_watch(void);
 
+/* step-memory.c. For a rank, before it executes its command. */
+void step_memory_take_limit(void);
+
 /* step-server.c */
 _Noreturn void step_server_main(void);
 

@@ -58,6 +58,30 @@ export function stepTests() {
     expect(await completed(id)).toBe(`${'alone\n'.repeat(5)}free\nfree\n`);
   });
 
+  test('a step without --exact or -c has its nodes to itself, and the next one says why it waits', async () => {
+    const id = await submit(
+      '-N 1 -n 2',
+      `srun -n 1 sh -c 'touch /tmp/began; until [ -s /tmp/said ]; do sleep 0.1; done; echo first $(nproc)' &
+      until [ -e /tmp/began ]; do sleep 0.1; done
+      srun -n 1 --overlap echo beside; srun -n 1 sh -c 'echo second $(nproc)' 2>/tmp/said; wait; cat /tmp/said`,
+    );
+    expect(await completed(id)).toMatch(
+      /^beside\nfirst 2\nsecond 2\nsrun: Job \d+ step creation temporarily disabled.*--exact.*\n$/,
+    );
+  });
+
+  test('a step is killed above its --mem, counted per node and with shared pages once', async () => {
+    const hold = (then: string): string => `python3 -c 'import os, time; data = b"x" * (30 << 20); ${then}'`;
+    const id = await submit(
+      '-N 2 --ntasks-per-node=2 --mem=150',
+      `srun -N 1 -n 1 --mem=50 ${hold('os.fork(); time.sleep(1.5)')}; echo $?
+      srun -N 1 -n 2 -r 1 --mem=50 ${hold('time.sleep(3000)')}; echo $?`,
+    );
+    expect(await completed(id)).toMatch(
+      /^0\nsrun: error: the step exceeded its memory limit \(\d+M > 50M\).*\n.*tasks 0-1: Killed by SIGKILL\n137\n$/,
+    );
+  });
+
   test('the step server ends with the script, so that the job does not wait for it', async () => {
     const id = await submit(
       '-n 1',

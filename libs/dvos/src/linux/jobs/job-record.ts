@@ -86,12 +86,16 @@ const Step = z.object({
   cpusPerRank: z.int(),
   /** By part: the CPUs for which each rank sizes its threads, if it may use more than `cpusPerRank`. */
   threads: z.array(z.int()).optional(),
+  /** It holds all CPUs of its parts, as a step without `--exact` does in Slurm. */
+  isWhole: z.boolean().optional(),
   /** By part: the numbers of its own GPUs. Without this, it sees all of the job's. */
   gpus: z.array(z.array(z.int())).optional(),
   gpusPerRank: z.int().optional(),
   /** What it has asked for on each part, or for each CPU. With neither, it shares the job's memory and holds none. */
   memoryMiB: z.int().optional(),
   memoryPerCpuMiB: z.int().optional(),
+  /** Tells its processes from those of other running steps, if it has a memory limit (native/step-memory.c). */
+  memoryTag: z.int().optional(),
   isOverlapping: z.boolean(),
   /** Release 0.5.0 or an earlier one has started its ranks through `mpirun`. */
   isMpi: z.boolean(),

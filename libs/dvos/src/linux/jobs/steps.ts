@@ -13,6 +13,8 @@ export interface StepRequest {
   cpusPerRank: number;
   /** It has not limited itself to `cpusPerRank`. */
   usesAllCpus: boolean;
+  /** It needs parts on which no other step holds CPUs, and then holds them all. */
+  isWhole?: boolean;
   /** With neither, it shares all of the job's GPUs. */
   gpusPerPart?: number;
   gpusPerRank?: number;
@@ -37,6 +39,20 @@ export function cpusOfStep(job: Job, { ranks, cpusPerRank, threads }: Step, part
   return ranks[part] && (threads ? cpus : Math.min(cpus, ranks[part] * cpusPerRank));
 }
 
+/** The memory that a step has asked for on a part of its job. @returns undefined if only the job's limit applies */
+export function memoryLimitOfStep(job: Job, step: Step, part: number): number | undefined {
+  const limitMiB = step.memoryMiB || (step.memoryPerCpuMiB ?? 0) * cpusOfStep(job, step, part);
+  return limitMiB > 0 && limitMiB < job.run!.parts[part]!.memoryMiB ? limitMiB : undefined;
+}
+
+/** The lowest that no running step has. */
+export function freeMemoryTag(job: Job): number {
+  const taken = new Set(runningSteps(job).map(({ memoryTag }) => memoryTag));
+  let tag = 1;
+  while (taken.has(tag)) tag++;
+  return tag;
+}
+
 /** The step with the highest exit code, or else the highest signal. */
 export const worstStepOf = ({ run }: Job): Step | undefined =>
   run?.steps
@@ -47,6 +63,8 @@ export const worstStepOf = ({ run }: Job): Step | undefined =>
 export interface StepRoom {
   readonly cpus: number;
   readonly memoryMiB: number;
+  /** Another step holds CPUs there. */
+  readonly isHeld: boolean;
   /** How many steps run there. */
   readonly steps: number;
   /** Their numbers, those that fewest steps use first. */
@@ -63,10 +81,13 @@ export function roomsOf(job: Job, isOverlapping: boolean): StepRoom[] {
     const heldMiB = (step: Step): number =>
       step.ranks[part]! &&
       (step.memoryMiB ?? (step.memoryPerCpuMiB ?? 0) * step.ranks[part]! * step.cpusPerRank);
+    const heldCpus = (step: Step): number =>
+      step.ranks[part]! && (step.isWhole ? cpus : step.ranks[part]! * step.cpusPerRank);
     return {
+      isHeld: holders.some((step) => step.ranks[part]! > 0),
       memoryMiB: holders.reduce((free, step) => free - heldMiB(step), memoryMiB),
       steps: running.filter((step) => step.ranks[part]! > 0).length,
-      cpus: holders.reduce((free, step) => free - step.ranks[part]! * step.cpusPerRank, cpus),
+      cpus: holders.reduce((free, step) => free - heldCpus(step), cpus),
       gpus: Array.from({ length: gpus }, (_, gpu) => gpu)
         .filter((gpu) => usersOf(gpu, holders) === 0)
         .sort((a, b) => usersOf(a, running) - usersOf(b, running)),
@@ -76,12 +97,12 @@ export function roomsOf(job: Job, isOverlapping: boolean): StepRoom[] {
 
 /** What a step gets of the rooms in which `placeStep` has put its ranks. */
 export function allotmentOf(
-  { cpusPerRank, usesAllCpus, gpusPerPart, gpusPerRank, memoryMiB, memoryPerCpuMiB }: StepRequest,
+  { cpusPerRank, usesAllCpus, isWhole, gpusPerPart, gpusPerRank, memoryMiB, memoryPerCpuMiB }: StepRequest,
   rooms: readonly StepRoom[],
   ranks: number[],
 ): Pick<
   Step,
-  'ranks' | 'cpusPerRank' | 'threads' | 'gpus' | 'gpusPerRank' | 'memoryMiB' | 'memoryPerCpuMiB'
+  'ranks' | 'cpusPerRank' | 'threads' | 'isWhole' | 'gpus' | 'gpusPerRank' | 'memoryMiB' | 'memoryPerCpuMiB'
 > {
   const threadsOn = ({ cpus }: StepRoom, part: number): number =>
     Math.max(cpusPerRank, Math.floor(cpus / (ranks[part] || 1)));
@@ -91,6 +112,7 @@ export function allotmentOf(
     ranks,
     cpusPerRank,
     threads: usesAllCpus ? rooms.map(threadsOn) : undefined,
+    isWhole: isWhole || undefined,
     gpus: (gpusPerPart ?? gpusPerRank) === undefined ? undefined : rooms.map(gpusOn),
     gpusPerRank,
     memoryMiB,
@@ -109,8 +131,8 @@ export function placeStep(request: StepRequest, rooms: readonly StepRoom[]): num
     memoryPerCpuMiB,
   } = request;
   const room = (part: number): number => {
-    const { cpus: freeCpus, memoryMiB: freeMiB, gpus } = rooms[part]!;
-    if (gpus.length < gpusPerPart || freeMiB < memoryMiB) return 0;
+    const { cpus: freeCpus, memoryMiB: freeMiB, gpus, isHeld } = rooms[part]!;
+    if (gpus.length < gpusPerPart || freeMiB < memoryMiB || (request.isWhole && isHeld)) return 0;
     const cpus = memoryPerCpuMiB ? Math.min(freeCpus, freeMiB / memoryPerCpuMiB) : freeCpus;
     return Math.floor(
       Math.min(maxRanksPerPart, cpus / cpusPerRank, gpusPerRank ? gpus.length / gpusPerRank : cpus),

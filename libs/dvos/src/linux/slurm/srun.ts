@@ -7,7 +7,15 @@ import { type Actions, forkAll, setAll } from '../jobs/actions.js';
 import { jobEnvironment } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
-import { allotmentOf, MPI_LAUNCHER, placeStep, roomsOf, runningSteps, type StepRoom } from '../jobs/steps.js';
+import {
+  allotmentOf,
+  freeMemoryTag,
+  MPI_LAUNCHER,
+  placeStep,
+  roomsOf,
+  runningSteps,
+  type StepRoom,
+} from '../jobs/steps.js';
 import { useHostFile } from './host-file.js';
 import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
@@ -214,6 +222,7 @@ async function stepOf(
   const asked = stepRequestOf(job, options, env, hosts);
   // These daemons divide their threads among their ranks.
   if (MPI_LAUNCHER.test(name)) asked.usesAllCpus = ['orted', 'prted', 'hydra_pmi_proxy'].includes(name);
+  else asked.isWhole = asked.usesAllCpus;
   const refuse = (cause: string): JobError =>
     new JobError(`Unable to create step for job ${job.id}: ${cause}`);
   const all = (): StepRoom[] =>
@@ -246,6 +255,12 @@ async function stepOf(
   const isOver = (): boolean => job.run !== run || run.stop !== undefined;
   const place = (): number[] | null =>
     runningSteps(job).length < MAX_RUNNING_STEPS ? placeStep(request, rooms()) : null;
+  const waitsForWhole = request.isWhole || runningSteps(job).some((step) => step.isWhole);
+  if (!isOverlapping && waitsForWhole && !options.has('quiet') && !isOver() && place() === null)
+    invocation.say(
+      'busy',
+      `srun: Job ${job.id} step creation temporarily disabled, retrying (Requested nodes are busy). Steps share a node only with --exact, -c or --overlap.\n`,
+    );
   while (!isOver() && place() === null)
     await deps.callers.wait(token, () => isOver() || place() !== null, signal);
   if (isOver()) throw refuse('Job/step already completing or completed');
@@ -256,6 +271,7 @@ async function stepOf(
     number: run.nextStep++,
     ...allotmentOf(request, rooms(), place()!),
     layout: request.layout && [...request.layout],
+    memoryTag: request.memoryMiB || request.memoryPerCpuMiB ? freeMemoryTag(job) : undefined,
     isOverlapping,
     deadlineMs,
   };

@@ -8,7 +8,7 @@ import { JobError } from '../jobs/job-error.js';
 import { hostOf, type Job, SSH_STEP, type Step } from '../jobs/job-record.js';
 import { isLauncherVariable, mpiServerRequest, UNTIL_SERVED } from '../jobs/mpi-variables.js';
 import { formatCounts, formatHosts } from '../jobs/ranges.js';
-import { cpusOfStep, MPI_LAUNCHER } from '../jobs/steps.js';
+import { cpusOfStep, MPI_LAUNCHER, memoryLimitOfStep } from '../jobs/steps.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
 import { type Options, oneOf, parseCount, parsed } from './options.js';
@@ -74,6 +74,7 @@ export function launchStep(
           : ['open', '0', 'r', '/dev/null', 'open', '1', 'a', '/dev/null', 'merge']),
         ...setAll(shareOf(job, step, rank, defaults)),
         ...setAll(rankEnvironment(job, step, rank, submission.request.gpusPerRank)),
+        ...setAll(memoryLimitOf(job, step, rank)),
         ...setAll({ SLURM_GTIDS: idsByPart.get(rank.part) }),
         ...(isRemote(rank) ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
       ],
@@ -189,11 +190,18 @@ function stepEnvironment(
   };
 }
 
+/** For native/step-memory.c. */
+function memoryLimitOf(job: Job, step: Step, { part }: Rank): Record<string, number> {
+  const limitMiB = memoryLimitOfStep(job, step, part);
+  return limitMiB && step.memoryTag ? { DRVS_STEP_MEMORY: limitMiB * 1_048_576 + step.memoryTag } : {};
+}
+
 /** @param names those that the user has not set */
 function shareOf(job: Job, step: Step, { part }: Rank, names: string[]): Record<string, string | undefined> {
+  const memoryMiB = memoryLimitOfStep(job, step, part) ?? job.run!.parts[part]!.memoryMiB;
   const share = shareEnvironment({
     cpuMilli: (step.threads?.[part] ?? step.cpusPerRank) * 1_000,
-    memoryLimitBytes: Math.floor(job.run!.parts[part]!.memoryMiB / step.ranks[part]!) * 1_048_576,
+    memoryLimitBytes: Math.floor(memoryMiB / step.ranks[part]!) * 1_048_576,
   });
   return Object.fromEntries(names.map((name) => [name, share[name]]));
 }
