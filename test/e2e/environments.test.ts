@@ -198,6 +198,23 @@ echo unreachable
       await drvs('environment delete other --yes');
     });
 
+    labTest('is not deleted while a suspended task has activated it', async () => {
+      await drvs('environment build spare tool=2 --tenant fisica');
+      await drvs('drvm create idle --tenant fisica --accounts shared --cpu 0.2 --memory 256Mi --nodes 1');
+      const { pid } = await startTask(stack, 'idle', [
+        'bash',
+        '-c',
+        'conda activate spare; tool; sleep 3000',
+      ]);
+      await soon('it has begun', () => stack.printed('idle', pid));
+      await drvs('drvm suspend idle');
+      expect((await stack.drvs(...words('environment delete spare --yes'))).stderr).toContain(
+        'is used by idle',
+      );
+      await drvs('drvm delete idle --yes');
+      await drvs('environment delete spare --yes');
+    });
+
     test('changes for new tasks, while a task keeps its version through a move and a suspension', async () => {
       const script =
         'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc "tool; env | grep ONLY_IN_.="';

@@ -88,7 +88,7 @@ export function drainTests() {
     await stackSql(stack, HIDE_JOBS);
     const wide = await submit(
       '-N 3 --mem=400',
-      `srun sh -c 'echo before; ${gate('drained')}'; srun echo after`,
+      `srun --mem=100 sh -c 'echo before; ${gate('drained')}'; srun echo after`,
     );
     const array = await submit('-a 1-9 --mem=400 --open-mode=append', `echo once; ${gate('drained')}`);
     await untilPrinted(wide, 'before\n'.repeat(3));

@@ -53,7 +53,7 @@ export function stepTests() {
       '-N 2',
       `for n in 1 2 3 4 5; do ${step} & done; wait
       srun sh -c 'touch began; exec sleep 3000' & disown; until [ -e began ]; do sleep 0.1; done; kill -KILL $!
-      srun sh -c 'while pgrep sleep >/dev/null; do :; done; echo free'`,
+      srun -Q sh -c 'while pgrep sleep >/dev/null; do :; done; echo free'`,
     );
     expect(await completed(id)).toBe(`${'alone\n'.repeat(5)}free\nfree\n`);
   });

@@ -255,7 +255,8 @@ async function stepOf(
   const isOver = (): boolean => job.run !== run || run.stop !== undefined;
   const place = (): number[] | null =>
     runningSteps(job).length < MAX_RUNNING_STEPS ? placeStep(request, rooms()) : null;
-  const waitsForWhole = request.isWhole || runningSteps(job).some((step) => step.isWhole);
+  const waitsForWhole =
+    request.isWhole || runningSteps(job).some((step) => step.isWhole && !step.isOverlapping);
   if (!isOverlapping && waitsForWhole && !options.has('quiet') && !isOver() && place() === null)
     invocation.say(
       'busy',
