@@ -25,9 +25,10 @@ const tool = (version) => ({
     'bin/tool': `#!/bin/sh\necho "tool ${version} $TOOL_MODE"\n`,
     'bin/jupyter-lab': '#!/bin/sh\nexec /usr/bin/python3 -m http.server -b 127.0.0.1 61888\n',
     'first/early': `#!/bin/sh\necho early ${version}\n`,
+    'etc/conda/env_vars.d/tool.json': JSON.stringify({ WHOSE: "it's" }),
     'last/late': `#!/bin/sh\necho late ${version}\n`,
     'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes
-      export PATH=$CONDA_PREFIX/first:$PATH:$CONDA_PREFIX/last LINES_OF_TOOL="one\nit's ${version}" EMPTY=\n`,
+      export PATH=$CONDA_PREFIX/first:$PATH:$CONDA_PREFIX/last LINES_OF_TOOL="one\n$WHOSE ${version}" EMPTY=\n`,
   },
 });
 const PACKAGES = [

@@ -85,7 +85,7 @@ testWith('libfuzzer')(
   () =>
     expectNoFinding(
       'link',
-      'buffer caller channels command execute init loop streams system',
+      'buffer caller channels command execute init loop step-memory streams system',
       [SESSION],
       '-Wl,--wrap=init_receive,--wrap=command_start,--wrap=tcp_connect',
     ),

@@ -148,8 +148,14 @@ function jsonOrNull(text: string): unknown {
   }
 }
 
-/** For bash, with CONDA_PREFIX set. */
+const EXPORT_JSON =
+  'import json, shlex, sys; [print("export", shlex.quote(f"{k}={v}")) for k, v in json.load(sys.stdin).items()]';
+
+/** For bash, with CONDA_PREFIX set. As in conda, the variables that packages list in JSON precede their scripts. */
 export const ACTIVATE = `export PATH=$CONDA_PREFIX/bin:${SYSTEM_PATH}
+for list in "$CONDA_PREFIX"/etc/conda/env_vars.d/*; do
+  [ ! -f "$list" ] || { exports=$(python3 -I -c '${EXPORT_JSON}' <"$list") && eval "$exports"; } || exit
+done
 for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$script" ] || . "$script" >&2; done`;
 
 /** Prints the variables that the packages' activation scripts set, each ended by NUL. */
