@@ -5,7 +5,6 @@ import { dirname, join, normalize, relative } from 'node:path';
 import { type ContainerImage, DrvsError, msg, siteFolderPath, type TaskContainer } from '@drvs/contracts';
 import { quote } from 'shlex';
 import { listNames } from '../../../host/sysfs.js';
-import { quoted } from '../../environment-commands.js';
 import { containerLibraryOf, IDENTITY_LIBRARY, PRELOAD_LIST } from '../identity-library.js';
 import { makePublicFolder, writeReadable } from '../public-files.js';
 import { resolveIn } from '../slice-gpus.js';
