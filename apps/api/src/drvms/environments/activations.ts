@@ -1,8 +1,8 @@
 /** Finds the running DRVMs whose tasks or jobs have activated an environment by name. Only their primaries know. */
 import { DrvsError } from '@drvs/contracts';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 
 const CALLS_AT_ONCE = 16;
 const STATUS_TIMEOUT_MS = 10_000;
