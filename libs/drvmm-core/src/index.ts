@@ -50,19 +50,9 @@ export {
 } from './devices/device-registry.js';
 export { DiskBackEnd } from './devices/disk-back-end.js';
 export type { DiskRequest } from './devices/disk-transfers.js';
-export {
-  AMF_DONE,
-  AMF_EMPTY,
-  AMF_NOREPLY,
-  AMF_NOTIFY,
-  AMF_NOTIFY_ERR,
-  AMF_VALID,
-  type AsynchronousMessage,
-} from './ipc/asynchronous-sends.js';
-export { type CopyDone, type CopyElement, MAX_COPY_BYTES } from './ipc/copies.js';
 export * from './ipc/endpoint.js';
 export * from './ipc/errors.js';
-export { IpcKernel, type IpcKernelOptions, TIMEOUT_FOREVER, TIMEOUT_NOWAIT } from './ipc/kernel.js';
+export { IpcKernel, type IpcKernelOptions } from './ipc/kernel.js';
 export * from './ipc/message.js';
 export * from './ipc/owner.js';
 export type { IpcCounters } from './ipc/parts.js';

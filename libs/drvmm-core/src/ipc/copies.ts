@@ -1,19 +1,16 @@
-import { type Endpoint, isEndpoint, isServerEndpoint, isSystemEndpoint } from './endpoint.js';
+import { type Endpoint, isEndpoint, isSystemEndpoint } from './endpoint.js';
 import {
   E2BIG,
   EAGAIN,
   EBADSRCDST,
   EDEADSRCDST,
   EINVAL,
-  ELOOP,
   EMIGRATE,
   ENOTBIND,
-  EPERM,
   OK,
   SUSPENDED,
 } from './errors.js';
 import {
-  COPY_MAGIC,
   epochOf,
   FrameKind,
   HEADER_BYTES,
@@ -25,23 +22,19 @@ import {
   sourceOf,
   targetOf,
 } from './frame.js';
-import { grantFor, regionOf } from './grants.js';
+import { grantedBytes } from './grants.js';
 import { LOCATING, type LocalProcess, NO_BYTES } from './local-process.js';
-import { GRANT_READ, GRANT_WRITE, type GrantMemory } from './owner.js';
+import { GRANT_READ, GRANT_WRITE } from './owner.js';
 import type { Parts } from './parts.js';
 import { UNREACHABLE } from './places.js';
 
 export type CopyDone = (status: number) => void;
 
-export const MAX_COPY_BYTES = 16 * 1024 * 1024;
+const MAX_COPY_BYTES = 16 * 1024 * 1024;
 const COPY_CHUNK_BYTES = 65_536;
 /** Chunks of one copy in progress at a time. */
 const COPY_WINDOW = 8;
 const MAX_COPIES_PER_PROCESS = 64;
-/** A grant handed on by this many in a row leads nowhere (MINIX MAX_INDIRECT_DEPTH). */
-const MAX_INDIRECTIONS = 5;
-/** Elements of a vector (MINIX SCPVEC_NR). */
-export const MAX_COPY_VECTOR = 64;
 /** A copy chased a migrating granter this often: something is wrong. */
 const MAX_COPY_REPLAYS = 1_024;
 
@@ -59,23 +52,11 @@ interface Copy {
   inFlight: Set<number>;
   sentTo: number;
   replays: number;
-  /** Of its frames: how often the grant was handed on, and COPY_MAGIC. */
-  flags: number;
-}
-
-export interface CopyElement {
-  readonly granter: Endpoint;
-  readonly grant: number;
-  readonly offset: number;
-  /** Filled, or (isWrite) written from. The kernel's until the vector is done. */
-  readonly bytes: Uint8Array;
-  readonly isWrite: boolean;
 }
 
 /**
  * Copies through grants: at once where the granter is here, else in chunks of which a window is in progress.
- * A granter that is being moved makes its copies wait, and they follow it. A grant that was handed on is used by the
- * kernel of the one who handed it on, in that one's name: so its granter need not believe anybody else.
+ * A granter that is being moved makes its copies wait, and they follow it.
  */
 export class Copies {
   readonly #parts: Parts;
@@ -86,29 +67,6 @@ export class Copies {
     this.#parts = parts;
   }
 
-  /** Several copies as one. The first that fails is reported, when all that were begun have ended. */
-  copyVector(by: Endpoint, vector: readonly CopyElement[], done: CopyDone): number {
-    if (vector.length > MAX_COPY_VECTOR) return E2BIG;
-    if (vector.reduce((sum, { bytes }) => sum + bytes.length, 0) > MAX_COPY_BYTES) return E2BIG;
-    let result = OK;
-    let inFlight = 0;
-    let isBegun = false;
-    const ended = (status: number) => {
-      inFlight--;
-      if (result === OK) result = status;
-      if (isBegun && inFlight === 0) done(result);
-    };
-    for (const { granter, grant, offset, bytes, isWrite } of vector) {
-      inFlight++;
-      const status = this.copy(by, granter, grant, offset, bytes, isWrite, ended);
-      if (status === SUSPENDED) continue;
-      ended(status);
-      if (status !== OK) break;
-    }
-    isBegun = true;
-    return inFlight > 0 ? SUSPENDED : result;
-  }
-
   copy(
     by: Endpoint,
     granter: Endpoint,
@@ -117,7 +75,6 @@ export class Copies {
     bytes: Uint8Array,
     isWrite: boolean,
     done: CopyDone,
-    flags = 0,
   ): number {
     const copier = this.#parts.table.find(by);
     if (copier === undefined || !isEndpoint(granter)) return EBADSRCDST;
@@ -125,8 +82,7 @@ export class Copies {
     if (bytes.length > MAX_COPY_BYTES) return E2BIG;
     if (!Number.isInteger(offset) || offset < 0 || offset > 0xffff_ffff) return EINVAL;
     const local = this.#parts.table.find(granter);
-    if (local !== undefined && !local.isFrozen)
-      return this.#copyHere(local, by, grant, offset, bytes, isWrite, done, flags);
+    if (local !== undefined && !local.isFrozen) return copyHere(local, by, grant, offset, bytes, isWrite);
     if (bytes.length === 0) return OK;
     if (copier.copies >= MAX_COPIES_PER_PROCESS) return EAGAIN;
     const id = this.#nextCopy;
@@ -145,7 +101,6 @@ export class Copies {
       inFlight: new Set(),
       sentTo: local === undefined ? LOCATING : this.#parts.index,
       replays: 0,
-      flags,
     };
     if (local === undefined) {
       const place = this.#parts.places.directory.indexOf(granter);
@@ -157,31 +112,6 @@ export class Copies {
     copier.copies++;
     if (local === undefined) this.#pump(copy);
     return SUSPENDED;
-  }
-
-  /** The granter is here. SUSPENDED: its grant leads elsewhere. */
-  #copyHere(
-    granter: LocalProcess,
-    by: Endpoint,
-    id: number,
-    offset: number,
-    bytes: Uint8Array,
-    isWrite: boolean,
-    done: CopyDone,
-    flags: number,
-  ): number {
-    if ((flags & COPY_MAGIC) !== 0)
-      return copyMemory(ownMemory(granter, offset, bytes.length), 0, bytes, isWrite);
-    const grant = grantFor(granter, by, id, isWrite ? GRANT_WRITE : GRANT_READ);
-    if (grant === undefined) return EPERM;
-    if ('memory' in grant) return copyMemory(grant.memory, offset, bytes, isWrite);
-    const self = granter.endpoint;
-    if ('subject' in grant) {
-      if (offset + bytes.length > grant.length) return EINVAL;
-      return this.copy(self, grant.subject, 0, grant.offset + offset, bytes, isWrite, done, COPY_MAGIC);
-    }
-    if (flags >= MAX_INDIRECTIONS) return ELOOP;
-    return this.copy(self, grant.from, grant.grant, offset, bytes, isWrite, done, flags + 1);
   }
 
   #pump(copy: Copy): void {
@@ -196,11 +126,11 @@ export class Copies {
   #chunkFrame(copy: Copy, at: number): Uint8Array {
     const length = Math.min(COPY_CHUNK_BYTES, copy.bytes.length - at);
     const kind = copy.isWrite ? FrameKind.CopyTo : FrameKind.CopyFrom;
-    const { by, granter, grant, id, flags } = copy;
+    const { by, granter, grant, id } = copy;
     const extra = copy.isWrite ? length : 0;
     const frame = makeFrame(
       kind,
-      flags,
+      0,
       by.endpoint,
       granter,
       id,
@@ -236,12 +166,8 @@ export class Copies {
         copy.inFlight.clear();
         this.#pump(copy);
       } else if (!local.isFrozen) {
-        const { by, grant, offset, bytes, isWrite, flags } = copy;
-        // (Its end comes once: here, or from the copy that this one has become.)
-        const done = (status: number) => this.end(copy, status);
-        copy.sentTo = LOCATING;
-        const status = this.#copyHere(local, by.endpoint, grant, offset, bytes, isWrite, done, flags);
-        if (status !== SUSPENDED) this.end(copy, status);
+        const { by, grant, offset, bytes, isWrite } = copy;
+        this.end(copy, copyHere(local, by.endpoint, grant, offset, bytes, isWrite));
       }
     }
   }
@@ -251,28 +177,15 @@ export class Copies {
     const offset = readUnsigned(frame, 24);
     const length = readUnsigned(frame, 28);
     const by = sourceOf(frame) as Endpoint;
-    const isWrite = kindOf(frame) === FrameKind.CopyTo;
-    const flags = frame[1]!;
-    // (Only the primary may send on behalf of servers.)
-    if ((flags & COPY_MAGIC) !== 0 && !isServerEndpoint(by)) {
-      this.reply(peer, frame, EPERM, NO_BYTES);
+    if (kindOf(frame) === FrameKind.CopyTo) {
+      const status = copyHere(granter, by, grant, offset, frame.subarray(HEADER_BYTES), true);
+      this.reply(peer, frame, status, NO_BYTES);
       return;
     }
-    if (!isWrite && length > COPY_CHUNK_BYTES) {
-      this.reply(peer, frame, EINVAL, NO_BYTES);
-      return;
-    }
-    const region = isWrite ? undefined : readableRegion(granter, by, grant, offset, length, flags);
-    if (region !== undefined) {
-      if (typeof region === 'number') this.reply(peer, frame, region, NO_BYTES);
-      else this.reply(peer, frame, OK, region);
-      return;
-    }
-    const bytes = isWrite ? frame.subarray(HEADER_BYTES) : new Uint8Array(length);
-    const reply = (status: number) =>
-      this.reply(peer, frame, status, isWrite || status !== OK ? NO_BYTES : bytes);
-    const status = this.#copyHere(granter, by, grant, offset, bytes, isWrite, reply, flags);
-    if (status !== SUSPENDED) reply(status);
+    const region =
+      length > COPY_CHUNK_BYTES ? EINVAL : grantedBytes(granter, by, grant, GRANT_READ, offset, length);
+    if (typeof region === 'number') this.reply(peer, frame, region, NO_BYTES);
+    else this.reply(peer, frame, OK, region);
   }
 
   reply(
@@ -369,34 +282,16 @@ export class Copies {
   }
 }
 
-/** The bytes to read, or a status; undefined where the grant leads elsewhere. */
-function readableRegion(
+/** Copies through a grant of a process that is bound here. @returns the status */
+function copyHere(
   granter: LocalProcess,
   by: Endpoint,
-  id: number,
-  offset: number,
-  length: number,
-  flags: number,
-): Uint8Array | number | undefined {
-  if ((flags & COPY_MAGIC) !== 0) {
-    const memory = ownMemory(granter, offset, length);
-    return memory === undefined ? EPERM : regionOf(memory, 0, length);
-  }
-  const grant = grantFor(granter, by, id, GRANT_READ);
-  if (grant === undefined) return EPERM;
-  return 'memory' in grant ? regionOf(grant.memory, offset, length) : undefined;
-}
-
-const ownMemory = (process: LocalProcess, offset: number, length: number): GrantMemory | undefined =>
-  process.owner.grantMemory?.(process.endpoint, offset, length);
-
-function copyMemory(
-  memory: GrantMemory | undefined,
+  grant: number,
   offset: number,
   bytes: Uint8Array,
   isWrite: boolean,
 ): number {
-  const region = memory === undefined ? EPERM : regionOf(memory, offset, bytes.length);
+  const region = grantedBytes(granter, by, grant, isWrite ? GRANT_WRITE : GRANT_READ, offset, bytes.length);
   if (typeof region === 'number') return region;
   if (isWrite) region.set(bytes);
   else bytes.set(region);

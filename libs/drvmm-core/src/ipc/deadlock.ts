@@ -1,6 +1,6 @@
 import { ANY, isSystemEndpoint } from './endpoint.js';
 import { ELOCKED } from './errors.js';
-import { CHASE_SINCE, FrameKind, makeFrame, readInt, readUnsigned, sequenceOf, sourceOf } from './frame.js';
+import { FrameKind, makeFrame, readInt, readUnsigned, sequenceOf, sourceOf } from './frame.js';
 import { type LocalProcess, Phase } from './local-process.js';
 import type { Parts } from './parts.js';
 import type { ProcessTable } from './process-table.js';
@@ -65,8 +65,7 @@ function chase(parts: Parts, from: LocalProcess, origin: number, originCall: num
   );
   const holder = parts.table.find(callTarget);
   if (holder !== undefined) takeChase(parts, holder, frame);
-  else if (parts.places.up.has(sentTo) && parts.places.speaks(sentTo, CHASE_SINCE))
-    parts.places.emit(sentTo, frame);
+  else if (parts.places.up.has(sentTo)) parts.places.emit(sentTo, frame);
 }
 
 /** Servers take messages while they wait, so no circle goes through one. */

@@ -1,19 +1,16 @@
 import { takeChase } from './deadlock.js';
 import { type Endpoint, fixedIndexOf, isEndpoint, isServerEndpoint, isSystemEndpoint } from './endpoint.js';
-import { EBADCALL, EBADSRCDST, EDEADSRCDST, EMIGRATE, ENOTBIND, ENOTREADY, OK } from './errors.js';
+import { EBADCALL, EBADSRCDST, EDEADSRCDST, EMIGRATE, ENOTBIND, OK } from './errors.js';
 import {
   EXPECTS_REPLY,
   epochOf,
   FINAL,
-  FIRST_ASYNCHRONOUS,
   FrameKind,
   HEADER_BYTES,
   inlinePayloadOf,
-  isServed,
   kindOf,
   MESSAGE_END,
   makeFrame,
-  NONBLOCKING,
   POST,
   readInt,
   readMessage,
@@ -70,14 +67,6 @@ export class Delivery {
         if (this.#mayReply(peer, frame)) this.dispatch(peer, frame);
         else this.#admit(peer, frame);
         return;
-      case FrameKind.Relay: {
-        if (frame.length < MESSAGE_END || frame.length - MESSAGE_END !== readUnsigned(frame, 28)) break;
-        const to = readInt(frame, HEADER_BYTES);
-        if (!isServerEndpoint(sourceOf(frame)) || !isEndpoint(to) || !isSystemEndpoint(to)) break;
-        if (this.#mayReply(peer, frame)) this.dispatch(peer, frame);
-        else this.#admit(peer, frame);
-        return;
-      }
       case FrameKind.CopyTo:
         if (frame.length - HEADER_BYTES !== readUnsigned(frame, 28)) break;
         this.#admit(peer, frame);
@@ -86,7 +75,6 @@ export class Delivery {
       case FrameKind.Cancel:
       case FrameKind.Probe:
       case FrameKind.Watch:
-      case FrameKind.AwaitBind:
       case FrameKind.Chase:
       case FrameKind.CopyFrom:
         this.#admit(peer, frame);
@@ -223,11 +211,6 @@ export class Delivery {
 
   /** A frame whose source is believed, for a target that may be here, moved, or dead. */
   dispatch(peer: number, frame: Uint8Array): void {
-    if (kindOf(frame) === FrameKind.AwaitBind) {
-      this.#parts.bindWaits.take(frame);
-      return;
-    }
-    if (kindOf(frame) === FrameKind.Cancel) this.#parts.bindWaits.forget(sourceOf(frame), sequenceOf(frame));
     const target = this.#parts.table.find(targetOf(frame));
     if (target === undefined) {
       const arriving = this.#parts.table.arriving.get(targetOf(frame));
@@ -242,17 +225,11 @@ export class Delivery {
         this.#takeSend(peer, frame, target, source, sequence);
         return;
       case FrameKind.Reply:
-      case FrameKind.Relay:
         if (!awaitsReply(target, source, sequence)) {
           this.#parts.counters.framesDropped++;
         } else if (target.isExtracted) {
-          if (!target.held.some((h) => isServed(kindOf(h.frame))))
+          if (!target.held.some((h) => kindOf(h.frame) === FrameKind.Reply))
             this.#parts.rendezvous.hold(target, peer, frame);
-        } else if (kindOf(frame) === FrameKind.Relay) {
-          const message = new Message();
-          readMessage(frame, message);
-          const to = message.words[0] as Endpoint;
-          this.#parts.rendezvous.relay(target, to, message, inlinePayloadOf(frame));
         } else {
           const data = inlinePayloadOf(frame);
           readMessage(frame, target.inbox);
@@ -266,7 +243,6 @@ export class Delivery {
       case FrameKind.Cancel: {
         const waiting = target.queue.get(source);
         if (waiting !== undefined && waiting.sequence === sequence) target.queue.delete(source);
-        if (target.asynchronous.get(source)?.sequence === sequence) target.asynchronous.delete(source);
         this.#parts.rendezvous.cancelOwed(target, source, sequence);
         return;
       }
@@ -308,16 +284,6 @@ export class Delivery {
       this.#parts.rendezvous.hand(target, source, sequence, expectsReply, target.inbox, data);
       this.#spend(target, frame, data);
       if (!expectsReply) this.#parts.rendezvous.settle(target.endpoint, source, sequence, OK);
-      return;
-    }
-    if ((flags & NONBLOCKING) !== 0) {
-      this.#parts.rendezvous.settle(target.endpoint, source, sequence, ENOTREADY);
-      return;
-    }
-    if (sequence >= FIRST_ASYNCHRONOUS) {
-      const message = new Message();
-      readMessage(frame, message);
-      this.#parts.rendezvous.keepAsynchronous(target, source, sequence, message, data);
       return;
     }
     const earlier = target.queue.get(source);
@@ -373,7 +339,6 @@ export class Delivery {
         );
         return;
       case FrameKind.Reply:
-      case FrameKind.Relay:
       case FrameKind.Notify:
         this.returnFrame(peer, frame, hintIndex, hintEpoch);
         return;
@@ -410,7 +375,7 @@ export class Delivery {
     const target = targetOf(frame) as Endpoint;
     const place = this.#parts.places.directory.get(target);
     const kind = readInt(frame, 20);
-    const isReply = isServed(kind);
+    const isReply = kind === FrameKind.Reply;
     // Only to users, who alone move. Nothing is believed that the peer could not have made itself while the target
     // lived there.
     const isFit = isEndpoint(source) && isEndpoint(target) && !isSystemEndpoint(target);
@@ -464,19 +429,6 @@ export class Delivery {
       const arriving = this.#parts.table.arriving.get(targetOf(frame));
       if (arriving === undefined) this.#relay(frame);
       else this.#parts.rendezvous.hold(arriving, peer, frame);
-      return;
-    }
-    if (sequenceOf(frame) >= FIRST_ASYNCHRONOUS) {
-      const [hintIndex, hintEpoch] = [readUnsigned(frame, 28) - 1, readUnsigned(frame, 24)];
-      this.#parts.asynchronous.settled(
-        sourceOf(frame),
-        caller.endpoint,
-        sequenceOf(frame),
-        kindOf(frame) === FrameKind.Status ? readInt(frame, 20) : EBADCALL,
-        hintIndex,
-        hintEpoch,
-        peer,
-      );
       return;
     }
     const isCall = caller.phase === Phase.Outstanding || caller.phase === Phase.Receiving;

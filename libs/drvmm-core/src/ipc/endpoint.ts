@@ -23,8 +23,6 @@ export const NONE = 0x1_eace as Endpoint;
 export const SELF = 0x1_dace as Endpoint;
 /** Source of a notification from outside any process. */
 export const HARDWARE = -1 as Endpoint;
-/** Source of the notification that messages of a senda are over. */
-export const ASYNCM = -1026 as Endpoint;
 
 export const PM = 0 as Endpoint;
 export const VFS = 1 as Endpoint;
@@ -93,7 +91,6 @@ const NAMES = new Map<number, string>([
   [NONE, 'NONE'],
   [SELF, 'SELF'],
   [HARDWARE, 'HARDWARE'],
-  [ASYNCM, 'ASYNCM'],
   [PM, 'PM'],
   [VFS, 'VFS'],
   [RS, 'RS'],

@@ -12,14 +12,8 @@ import { MESSAGE_BYTES, type Message } from './message.js';
  * Version and integrity are the transport's business.
  */
 export const HEADER_BYTES = 32;
-/** Version 2 of the protocol brought Relay, AwaitBind and NONBLOCKING: a kernel of version 1 would not understand them. */
-export const COMPLETE_CALLS_SINCE = 2;
-/** Version 3 brought Chase. */
-export const CHASE_SINCE = 3;
 export const MESSAGE_END = HEADER_BYTES + MESSAGE_BYTES;
 const MESSAGE_WORDS = MESSAGE_BYTES / 4;
-/** Sequences from here on are tries of senda; those of calls are below. */
-export const FIRST_ASYNCHRONOUS = 0x8000_0000;
 
 export enum FrameKind {
   /** A message; with EXPECTS_REPLY a request, with POST one that nobody waits for. */
@@ -54,21 +48,13 @@ export enum FrameKind {
   /** a = number: reply when all that came before this has been taken. */
   Barrier = 16,
   BarrierReply = 17,
-  /** As Reply, and no reply: the request goes on to the system endpoint in the message's source word. */
-  Relay = 18,
-  /** The call `sequence` of source waits until target is bound: say so (Status). */
-  AwaitBind = 19,
   /** A probe for deadlock follows the call `sequence` of source. It began at endpoint a, in its call b, c hops ago. */
   Chase = 20,
 }
 
 export const EXPECTS_REPLY = 1;
 export const POST = 2;
-/** Of Send: taken now or not at all. */
-export const NONBLOCKING = 4;
 export const FINAL = 1;
-/** Of CopyFrom and CopyTo, besides how often the grant was handed on: b is an address in the target's memory. */
-export const COPY_MAGIC = 8;
 
 /** Bytes of the largest legal frame: a copied chunk, or a message with the largest inline payload. */
 export const MAX_IPC_FRAME_BYTES = MESSAGE_END + 65_536;
@@ -198,9 +184,6 @@ export function readInt(frame: Uint8Array, at: number): number {
 }
 
 export const readUnsigned = (frame: Uint8Array, at: number): number => readInt(frame, at) >>> 0;
-
-/** What a server says to one who waits for it in a sendrec. */
-export const isServed = (kind: FrameKind): boolean => kind === FrameKind.Reply || kind === FrameKind.Relay;
 
 export const kindOf = (frame: Uint8Array): FrameKind => frame[0]!;
 export const sourceOf = (frame: Uint8Array): number => readInt(frame, 4);

@@ -1,8 +1,5 @@
-import { type AsynchronousMessage, AsynchronousSends } from './asynchronous-sends.js';
-import { BindWaits } from './bind-waits.js';
 import { CallTimer } from './call-timer.js';
-import { Copies, type CopyDone, type CopyElement } from './copies.js';
-import { Deadlines } from './deadlines.js';
+import { Copies, type CopyDone } from './copies.js';
 import { chaseDeadlocks, isDeadlock } from './deadlock.js';
 import { Delivery } from './delivery.js';
 import { ANY, type Endpoint, HARDWARE, isEndpoint, isServerEndpoint, isSystemEndpoint } from './endpoint.js';
@@ -12,26 +9,14 @@ import {
   EBADSRCDST,
   EDEADSRCDST,
   EINTR,
-  EINVAL,
   ELOCKED,
   EMIGRATE,
-  ENOSYS,
   ENOTREADY,
-  ETIMEDOUT,
   ETRAPDENIED,
   OK,
   SUSPENDED,
 } from './errors.js';
-import {
-  CHASE_SINCE,
-  COMPLETE_CALLS_SINCE,
-  FrameKind,
-  HEADER_BYTES,
-  makeFrame,
-  makeMessageFrame,
-  POST,
-  writeWord,
-} from './frame.js';
+import { FrameKind, makeFrame, makeMessageFrame, POST } from './frame.js';
 import { Grants } from './grants.js';
 import { CallKind, LocalProcess, NO_BYTES, Phase } from './local-process.js';
 import { Losses } from './losses.js';
@@ -43,7 +28,7 @@ import { type IpcNetwork, Places, UNREACHABLE } from './places.js';
 import { PrimaryChange } from './primary-change.js';
 import { mayAddress, type Privileges } from './privileges.js';
 import { ProcessTable } from './process-table.js';
-import { awaitsReply, hasWaiting, MAX_RELAYS, NOTHING, Rendezvous, takesNow } from './rendezvous.js';
+import { awaitsReply, hasWaiting, NOTHING, Rendezvous, takesNow } from './rendezvous.js';
 
 export interface IpcKernelOptions {
   /** This container's index. */
@@ -51,13 +36,9 @@ export interface IpcKernelOptions {
   /** The container that has the servers and the authoritative directory. Default 0. */
   readonly home?: number;
   readonly network: IpcNetwork;
-  /** Milliseconds that never go back, for timed calls. Without it they never end by time. */
+  /** Milliseconds that never go back, by which the latency of calls is measured. */
   readonly nowMs?: () => number;
 }
-
-/** Timeouts of the timed forms besides milliseconds (M3-IPC). */
-export const TIMEOUT_NOWAIT = 0;
-export const TIMEOUT_FOREVER = -1;
 
 /**
  * The IPC kernel of one container: MINIX rendezvous between the processes bound here and, by frames, those of all
@@ -93,17 +74,10 @@ export class IpcKernel {
     this.index = options.index;
     const { index, counters } = this;
     const { home: primary = 0, nowMs = () => 0 } = options;
-    const parts = { index, primary, awaitsPrimary: false, counters, table: this.#table, nowMs } as {
+    const parts = { index, primary, awaitsPrimary: false, counters, table: this.#table } as {
       -readonly [part in keyof Parts]: Parts[part];
     };
     parts.callTimer = new CallTimer(nowMs);
-    parts.deadlines = new Deadlines();
-    parts.asynchronous = new AsynchronousSends(parts, (from, { destination, message, data }) =>
-      this.#isAwaited(this.#table.find(from)!, destination)
-        ? this.reply(from, destination, message, data)
-        : undefined,
-    );
-    parts.bindWaits = new BindWaits(parts);
     parts.places = new Places(parts, options.network);
     parts.rendezvous = new Rendezvous(parts);
     parts.copies = new Copies(parts);
@@ -128,7 +102,6 @@ export class IpcKernel {
   ): void {
     this.#table.enter(new LocalProcess(endpoint, kind === 'server', owner, privileges, epoch));
     this.#parts.places.directory.set(endpoint, this.index, epoch);
-    this.#parts.bindWaits.placed(endpoint);
   }
 
   isBound(endpoint: Endpoint): boolean {
@@ -141,17 +114,13 @@ export class IpcKernel {
     if (this.#table.arriving.has(endpoint)) this.#parts.migration.rollback(endpoint);
     if (process === undefined) return;
     this.#parts.rendezvous.abandonCall(process);
-    this.#parts.deadlines.clear(process);
     this.#table.leave(process);
-    this.#parts.asynchronous.forget(process);
     if (this.#parts.places.directory.get(endpoint)?.index === this.index)
       this.#parts.places.directory.forget(endpoint);
     for (const held of process.held) this.#parts.migration.refuseHeld(held.peer, held.frame);
     for (const waiting of process.queue.values()) {
       if (!waiting.isPost) this.#parts.rendezvous.settle(endpoint, waiting.source, waiting.sequence, status);
     }
-    for (const { source, sequence } of process.asynchronous.values())
-      this.#parts.rendezvous.settle(endpoint, source, sequence, status);
     for (const [caller, sequence] of process.owed)
       this.#parts.rendezvous.settle(endpoint, caller, sequence, status);
     for (const [watcher, sequence] of process.watchers)
@@ -180,25 +149,18 @@ export class IpcKernel {
     status = mayAddress(caller.privileges, from, to, message.words[1]!);
     if (status !== OK) return status;
     if (data.length > MAX_RIDING_BYTES) return E2BIG;
-    let server = this.#table.find(to);
+    const server = this.#table.find(to);
     caller.callTarget = to;
     caller.callKind = CallKind.Sendrec;
-    caller.relays = 0;
     caller.nextSequence();
-    let payload = data;
-    for (; ; payload = caller.lastData) {
-      if (server === undefined || !takesNow(server, from))
-        return this.#parts.rendezvous.suspendCall(caller, message, payload);
-      this.#serveWithin(caller, server, message, payload);
-      if (caller.isDead) return EDEADSRCDST;
-      // (Read again: the handler has changed it.)
-      const phase = caller.phase as Phase;
-      if (phase === Phase.Answered) {
-        caller.phase = Phase.Idle;
-        return caller.syncStatus;
-      }
-      if (phase !== Phase.Relayed) break;
-      server = this.#table.find(caller.callTarget);
+    if (server === undefined || !takesNow(server, from))
+      return this.#parts.rendezvous.suspendCall(caller, message, data);
+    this.#serveWithin(caller, server, message, data);
+    if (caller.isDead) return EDEADSRCDST;
+    // (Read again: the handler has changed it.)
+    if ((caller.phase as Phase) === Phase.Answered) {
+      caller.phase = Phase.Idle;
+      return caller.syncStatus;
     }
     if (server.isDead) {
       caller.phase = Phase.Idle;
@@ -211,7 +173,7 @@ export class IpcKernel {
     if (caller.trail.length !== 1 || caller.trail[0] !== this.index) caller.trail = [this.index];
     // It may be given back (putBack), and then has to be sent again from wherever the caller is by then.
     caller.callMessage.copyFrom(message);
-    caller.callData = payload.length > 0 ? new Uint8Array(payload) : NO_BYTES;
+    caller.callData = data.length > 0 ? new Uint8Array(data) : NO_BYTES;
     server.owed.set(from, caller.sequence);
     return SUSPENDED;
   }
@@ -244,18 +206,6 @@ export class IpcKernel {
 
   /** Sends and waits until it is taken. To one who waits in a sendrec for `from`, it is the reply. */
   send(from: Endpoint, to: Endpoint, message: Message, data: Uint8Array = NO_BYTES): number {
-    return this.#send(CallKind.Send, from, to, message, data);
-  }
-
-  /**
-   * Sends to one who receives at this moment, else ENOTREADY (MINIX sendnb). Of a target elsewhere its kernel decides,
-   * so the call is SUSPENDED for the way there and back.
-   */
-  trySend(from: Endpoint, to: Endpoint, message: Message, data: Uint8Array = NO_BYTES): number {
-    return this.#send(CallKind.TrySend, from, to, message, data);
-  }
-
-  #send(kind: CallKind, from: Endpoint, to: Endpoint, message: Message, data: Uint8Array): number {
     const caller = this.#table.find(from);
     if (caller === undefined) return EBADSRCDST;
     if (!caller.privileges.maySend) return ETRAPDENIED;
@@ -266,7 +216,7 @@ export class IpcKernel {
     if (status !== OK) return status;
     if (data.length > MAX_RIDING_BYTES) return E2BIG;
     caller.callTarget = to;
-    caller.callKind = kind;
+    caller.callKind = CallKind.Send;
     caller.nextSequence();
     const target = this.#table.find(to);
     if (target !== undefined && takesNow(target, from)) {
@@ -300,19 +250,6 @@ export class IpcKernel {
     return this.#parts.rendezvous.takePost(server, from, message, data);
   }
 
-  /**
-   * Sends all messages of a table without waiting for anybody (MINIX senda). What becomes of each is written into its
-   * entry: AMF_DONE and a result; a notification of ASYNCM says so where the entry asks for it. The table is the caller's,
-   * which gives it again with what is to be sent next; what is no longer in it is taken back. To one who waits in a
-   * sendrec for `from` an entry is the reply, but with AMF_NOREPLY. Tasks and servers alone may. EDOM: too long a table.
-   */
-  senda(from: Endpoint, table: readonly AsynchronousMessage[]): number {
-    const sender = this.#table.find(from);
-    if (sender === undefined) return EBADSRCDST;
-    if (!sender.privileges.maySend || !isSystemEndpoint(from)) return ETRAPDENIED;
-    return this.#parts.asynchronous.senda(sender, table);
-  }
-
   /** `by` waits in a sendrec for `process`. */
   #isAwaited(process: LocalProcess, by: Endpoint): boolean {
     const waiter = this.#table.find(by);
@@ -323,15 +260,6 @@ export class IpcKernel {
 
   /** Takes the next message or notification of `source` (or ANY). OK: it is in `message`, its data in lastReplyData. */
   receive(from: Endpoint, source: Endpoint, message: Message): number {
-    return this.#receive(from, source, message, true);
-  }
-
-  /** As receive of what is there already; ENOTREADY when there is nothing. */
-  tryReceive(from: Endpoint, source: Endpoint, message: Message): number {
-    return this.#receive(from, source, message, false);
-  }
-
-  #receive(from: Endpoint, source: Endpoint, message: Message, waits: boolean): number {
     const receiver = this.#table.find(from);
     if (receiver === undefined) return EBADSRCDST;
     if (!receiver.privileges.maySend) return ETRAPDENIED;
@@ -340,120 +268,24 @@ export class IpcKernel {
     if (status !== OK) return status;
     if (source !== ANY && (!isEndpoint(source) || source === from)) return EBADSRCDST;
     if (this.#parts.rendezvous.takeWaiting(receiver, source, message)) return OK;
-    if (!waits) return ENOTREADY;
     if (source !== ANY && isDeadlock(this.#table, receiver, source)) return ELOCKED;
-    this.#begin(receiver, CallKind.Receive, source, Phase.Receiving);
+    this.#beginReceive(receiver, source);
     if (source === ANY) return SUSPENDED;
     const watched = this.#parts.rendezvous.watch(receiver);
     if (watched !== SUSPENDED) receiver.phase = Phase.Idle;
     return watched;
   }
 
-  /** A call that waits without having sent anything. */
-  #begin(caller: LocalProcess, kind: CallKind, target: Endpoint, phase: Phase): void {
-    caller.callKind = kind;
-    caller.callTarget = target;
+  #beginReceive(caller: LocalProcess, source: Endpoint): void {
+    caller.callKind = CallKind.Receive;
+    caller.callTarget = source;
     caller.nextSequence();
     caller.trail = [this.index];
     caller.refutedIndex = -1;
     caller.isVerifying = false;
     caller.needsRouting = false;
     caller.sentTo = this.index;
-    caller.phase = phase;
-  }
-
-  /**
-   * Waits until `endpoint` is bound, on whatever container (M3-IPC wait4bind); a message sent to it then arrives. One that
-   * has died already is never bound again: give the call a time (limit).
-   */
-  wait4bind(from: Endpoint, endpoint: Endpoint): number {
-    const caller = this.#table.find(from);
-    if (caller === undefined) return EBADSRCDST;
-    const status = this.#mayCall(caller);
-    if (status !== OK) return status;
-    if (!isEndpoint(endpoint)) return EBADSRCDST;
-    this.#begin(caller, CallKind.AwaitBind, endpoint, Phase.Outstanding);
-    const routed = this.#parts.bindWaits.route(caller);
-    if (routed !== SUSPENDED) caller.phase = Phase.Idle;
-    return routed;
-  }
-
-  /** Waits until `endpoint` is dead, or its container is lost (M3-IPC wait4unbind). OK too when it never was. */
-  wait4unbind(from: Endpoint, endpoint: Endpoint): number {
-    const caller = this.#table.find(from);
-    if (caller === undefined) return EBADSRCDST;
-    const status = this.#mayCall(caller);
-    if (status !== OK) return status;
-    if (!isEndpoint(endpoint) || endpoint === from) return EBADSRCDST;
-    this.#begin(caller, CallKind.AwaitUnbind, endpoint, Phase.Receiving);
-    const watched = this.#parts.rendezvous.watch(caller);
-    if (watched === SUSPENDED) return SUSPENDED;
-    caller.phase = Phase.Idle;
-    return watched === EDEADSRCDST ? OK : watched;
-  }
-
-  /**
-   * Gives the present call of `from`, which returned SUSPENDED, this many milliseconds: then it ends with ETIMEDOUT. What
-   * is left of them goes along when it moves. TIMEOUT_FOREVER takes the limit away.
-   */
-  limit(from: Endpoint, timeoutMs: number): number {
-    const caller = this.#table.find(from);
-    if (caller === undefined) return EBADSRCDST;
-    if (caller.isExtracted) return EMIGRATE;
-    if (caller.phase !== Phase.Outstanding && caller.phase !== Phase.Receiving) return ENOTREADY;
-    if (timeoutMs === TIMEOUT_FOREVER) this.#parts.deadlines.clear(caller);
-    else if (timeoutMs >= 0) this.#parts.deadlines.set(caller, this.#parts.nowMs() + timeoutMs);
-    else return EINVAL;
-    return OK;
-  }
-
-  /** send within a time: TIMEOUT_NOWAIT is trySend. */
-  sendWithin(timeoutMs: number, from: Endpoint, to: Endpoint, message: Message, data?: Uint8Array): number {
-    if (timeoutMs === TIMEOUT_NOWAIT) return this.trySend(from, to, message, data);
-    return this.#within(from, timeoutMs, this.send(from, to, message, data));
-  }
-
-  receiveWithin(timeoutMs: number, from: Endpoint, source: Endpoint, message: Message): number {
-    if (timeoutMs === TIMEOUT_NOWAIT) return this.tryReceive(from, source, message);
-    return this.#within(from, timeoutMs, this.receive(from, source, message));
-  }
-
-  /** sendrec within a time, for sending and reply together. With TIMEOUT_NOWAIT only a server here can reply at once. */
-  sendrecWithin(
-    timeoutMs: number,
-    from: Endpoint,
-    to: Endpoint,
-    message: Message,
-    data?: Uint8Array,
-  ): number {
-    const status = this.sendrec(from, to, message, data);
-    if (timeoutMs !== TIMEOUT_NOWAIT || status !== SUSPENDED) return this.#within(from, timeoutMs, status);
-    const caller = this.#table.find(from)!;
-    this.#parts.rendezvous.abandonCall(caller);
-    caller.phase = Phase.Idle;
-    return ENOTREADY;
-  }
-
-  #within(from: Endpoint, timeoutMs: number, status: number): number {
-    if (status === SUSPENDED && timeoutMs !== TIMEOUT_FOREVER) {
-      const limited = this.limit(from, timeoutMs);
-      if (limited !== OK) throw new RangeError(`a timeout of ${timeoutMs} ms`);
-    }
-    return status;
-  }
-
-  /** When expire() has something to do, by the kernel's clock; infinite when no call is timed. */
-  get nextDeadlineMs(): number {
-    return this.#parts.deadlines.nextMs;
-  }
-
-  /** Ends the calls whose time is over. */
-  expire(): void {
-    const nowMs = this.#parts.nowMs();
-    for (let caller = this.#parts.deadlines.due(nowMs); caller !== undefined; ) {
-      this.cancel(caller.endpoint, ETIMEDOUT);
-      caller = this.#parts.deadlines.due(nowMs);
-    }
+    caller.phase = Phase.Receiving;
   }
 
   /** Detects cycles of senders across containers, and ends one call of each with ELOCKED. Call it every second or so. */
@@ -521,57 +353,12 @@ export class IpcKernel {
     return OK;
   }
 
-  /**
-   * Hands the request of `caller`, which waits for `from`, on to another server or task: the reply goes straight from
-   * there to the caller, and `from` owes it nothing any more. Never waits. Servers alone may. ELOCKED: handed on too often.
-   * ENOSYS: the caller's container is of a release that cannot; serve the request yourself.
-   */
-  relay(
-    from: Endpoint,
-    caller: Endpoint,
-    to: Endpoint,
-    message: Message,
-    data: Uint8Array = NO_BYTES,
-  ): number {
-    const server = this.#table.find(from);
-    if (server === undefined) return EBADSRCDST;
-    if (!server.isServer || !isServerEndpoint(from)) return ETRAPDENIED;
-    if (!isSystemEndpoint(to)) return EBADSRCDST;
-    const status = mayAddress(server.privileges, from, to, message.type);
-    if (status !== OK) return status;
-    if (data.length > MAX_RIDING_BYTES) return E2BIG;
-    const waiter = this.#table.find(caller);
-    if (waiter !== undefined && waiter.phase === Phase.Serving && waiter.callTarget === from) {
-      if (++waiter.relays > MAX_RELAYS) return ELOCKED;
-      if (waiter.syncMessage !== message) waiter.syncMessage.copyFrom(message);
-      waiter.lastData = data.length > 0 ? new Uint8Array(data) : NO_BYTES;
-      waiter.callTarget = to;
-      waiter.phase = Phase.Relayed;
-      return OK;
-    }
-    const sequence = server.owed.get(caller);
-    if (sequence === undefined) return this.#parts.places.isKnown(caller) ? ENOTREADY : EDEADSRCDST;
-    if (waiter !== undefined && !awaitsReply(waiter, from, sequence)) return ENOTREADY;
-    const place = waiter === undefined ? this.#parts.places.locate(caller) : undefined;
-    if (place !== undefined && !this.#parts.places.speaks(place, COMPLETE_CALLS_SINCE)) return ENOSYS;
-    server.owed.delete(caller);
-    if (waiter !== undefined && !waiter.isExtracted) {
-      this.#parts.rendezvous.relay(waiter, to, message, data);
-      return OK;
-    }
-    const frame = makeMessageFrame(FrameKind.Relay, 0, from, caller, sequence, server.epoch, message, data);
-    writeWord(frame, HEADER_BYTES, to);
-    if (waiter !== undefined) this.#parts.rendezvous.hold(waiter, this.index, frame);
-    else if (this.#parts.places.transmit(caller, frame) === UNREACHABLE) return EDEADSRCDST;
-    return OK;
-  }
-
   /** Ends a call that returned SUSPENDED, for a signal (EINTR) or a timeout (ETIMEDOUT). */
   cancel(from: Endpoint, status: number = EINTR): number {
     const caller = this.#table.find(from);
     if (caller === undefined) return EBADSRCDST;
     if (caller.isExtracted) return EMIGRATE;
-    if (caller.phase === Phase.Serving || caller.phase === Phase.Relayed) {
+    if (caller.phase === Phase.Serving) {
       caller.syncStatus = status;
       caller.lastData = NO_BYTES;
       caller.phase = Phase.Answered;
@@ -590,7 +377,7 @@ export class IpcKernel {
   interrupt(from: Endpoint): void {
     const caller = this.#table.find(from);
     if (caller === undefined || caller.isExtracted) return;
-    if (caller.phase === Phase.Receiving && caller.callKind === CallKind.Receive) this.cancel(from, EINTR);
+    if (caller.phase === Phase.Receiving) this.cancel(from, EINTR);
     else if (caller.phase === Phase.Outstanding && isServerEndpoint(caller.callTarget)) {
       const message = new Message();
       message.type = INTERRUPT_MESSAGE;
@@ -606,26 +393,6 @@ export class IpcKernel {
     return this.#grants.direct(owner, to, memory, access);
   }
 
-  /** Hands on to `to` what `from` has granted to `owner`. It ends with that grant, with this one, and with `owner`. */
-  grantIndirect(owner: Endpoint, to: Endpoint, from: Endpoint, grant: number, access: number): number {
-    return this.#grants.indirect(owner, to, from, grant, access);
-  }
-
-  /**
-   * Opens `length` bytes from `offset` of the memory of `subject`, which need not know (MINIX: VFS, to drivers). Only for
-   * servers whose privileges say so, of processes whose owner gives their memory (Owner.grantMemory).
-   */
-  grantMagic(
-    owner: Endpoint,
-    to: Endpoint,
-    subject: Endpoint,
-    offset: number,
-    length: number,
-    access: number,
-  ): number {
-    return this.#grants.magic(owner, to, subject, offset, length, access);
-  }
-
   revoke(owner: Endpoint, id: number): number {
     return this.#grants.revoke(owner, id);
   }
@@ -637,11 +404,6 @@ export class IpcKernel {
 
   grantCountOf(owner: Endpoint): number {
     return this.#table.find(owner)?.grants.size ?? 0;
-  }
-
-  /** Several copies as one (MINIX vsafecopy): `done` gets OK, or the first failure once all that were begun have ended. */
-  vsafecopy(by: Endpoint, vector: readonly CopyElement[], done: CopyDone): number {
-    return this.#parts.copies.copyVector(by, vector, done);
   }
 
   /** Fills `target` from the grant. OK: done. SUSPENDED: done(status) says when; `target` is the kernel's until then. */
@@ -674,9 +436,7 @@ export class IpcKernel {
    * @returns false when a place as new or newer is known; it stays.
    */
   setLocation(endpoint: Endpoint, index: number, epoch: number): boolean {
-    const isNew = this.#parts.places.setLocation(endpoint, index, epoch);
-    if (isNew) this.#parts.bindWaits.placed(endpoint);
-    return isNew;
+    return this.#parts.places.setLocation(endpoint, index, epoch);
   }
 
   /** (primary) The endpoint is dead, and location queries report that. */
@@ -701,9 +461,8 @@ export class IpcKernel {
     return this.#parts.delivery.deliver(peer, frame);
   }
 
-  /** `version`: of the protocol, as the transport says; calls that a kernel there does not know give ENOSYS. */
-  peerUp(peer: number, version = CHASE_SINCE): void {
-    this.#parts.losses.peerUp(peer, version);
+  peerUp(peer: number): void {
+    this.#parts.losses.peerUp(peer);
   }
 
   isUp(peer: number): boolean {
@@ -770,11 +529,6 @@ export class IpcKernel {
   /** @returns whether a request of `caller` was postponed; it does not come again */
   dropPostponed(caller: Endpoint): boolean {
     return this.#parts.primaryChange.dropPostponed(caller);
-  }
-
-  /** The primary's index. */
-  get home(): number {
-    return this.#parts.primary;
   }
 
   /** When the primary is lost another one will come: calls to servers wait for it, and do not end with the loss. */
@@ -867,7 +621,7 @@ export class IpcKernel {
     return { calls: process?.sequence ?? 0, latencyUs: Math.round(process?.latencyUs ?? 0) };
   }
 
-  /** What IS shows: one row per process bound here. */
+  /** One row per process bound here. */
   list(): { endpoint: Endpoint; phase: string; partner: Endpoint; queued: number; isFrozen: boolean }[] {
     return [...this.#table.processes].map((p) => ({
       endpoint: p.endpoint,

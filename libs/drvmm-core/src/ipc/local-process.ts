@@ -16,19 +16,12 @@ export enum Phase {
   Receiving = 4,
   /** The call ended while the process was frozen; it is notified when it thaws. */
   Ended = 5,
-  /** As Serving, and the server has handed the request on. */
-  Relayed = 6,
 }
 
 export enum CallKind {
   Send = 1,
   Sendrec = 2,
   Receive = 3,
-  /** A send that is taken at once or not at all. */
-  TrySend = 4,
-  AwaitBind = 5,
-  /** In phase Receiving, and takes no message. */
-  AwaitUnbind = 6,
 }
 
 /** Where a call was sent to: to be found out. */
@@ -66,8 +59,6 @@ export class LocalProcess {
 
   /** Senders in order of arrival; at most one per source, besides posts, whose keys are below any endpoint. */
   readonly queue = new Map<number, Waiting>();
-  /** Messages of senda, one of each sender; taken before those who wait. */
-  readonly asynchronous = new Map<number, Waiting>();
   readonly notifications = new Set<number>();
   /** Callers that wait for a reply of this process -> the sequence of their call. */
   readonly owed = new OwedReplies();
@@ -105,11 +96,6 @@ export class LocalProcess {
   lastData: Uint8Array = NO_BYTES;
   /** What is handed to the owner. */
   readonly inbox = new Message();
-  /** When the present call ends with ETIMEDOUT, by the kernel's clock; and its place among the deadlines, or -1. */
-  deadlineMs = Number.POSITIVE_INFINITY;
-  deadlineAt = -1;
-  /** How often the present request was handed on. */
-  relays = 0;
   endStatus = 0;
   endData: Uint8Array = NO_BYTES;
 
@@ -137,7 +123,6 @@ export class LocalProcess {
   receivesFrom(source: number, any: number): boolean {
     return (
       this.phase === Phase.Receiving &&
-      this.callKind === CallKind.Receive &&
       !this.isFrozen &&
       (this.callTarget === any || this.callTarget === source)
     );

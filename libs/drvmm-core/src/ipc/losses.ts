@@ -1,7 +1,7 @@
 import { type Endpoint, isServerEndpoint, isSystemEndpoint } from './endpoint.js';
 import { EDEADSRCDST } from './errors.js';
-import { FINAL, FrameKind, isServed, kindOf, makeFrame } from './frame.js';
-import { CallKind, LOCATING, type LocalProcess, Phase } from './local-process.js';
+import { FINAL, FrameKind, kindOf, makeFrame } from './frame.js';
+import { LOCATING, type LocalProcess, Phase } from './local-process.js';
 import type { Moved } from './migration.js';
 import type { Parts } from './parts.js';
 
@@ -16,9 +16,8 @@ export class Losses {
     this.#parts = parts;
   }
 
-  peerUp(peer: number, version: number): void {
+  peerUp(peer: number): void {
     if (this.#parts.places.up.has(peer)) this.peerLost(peer);
-    this.#parts.places.versions.set(peer, version);
     this.#parts.places.up.add(peer);
   }
 
@@ -28,7 +27,6 @@ export class Losses {
 
   peerLost(peer: number): void {
     if (!this.#parts.places.up.delete(peer)) return;
-    this.#parts.places.versions.delete(peer);
     this.#parts.primaryChange.peerLost(peer);
     for (const [source, parked] of this.#parts.places.parkedIn) {
       const rest = parked.filter((p) => p.peer !== peer);
@@ -43,7 +41,6 @@ export class Losses {
       forgetHeld(process, peer);
       this.#forgetCallersAt(process, peer);
     }
-    this.#parts.asynchronous.peerLost(peer);
     for (const copy of [...this.#parts.copies.inFlight.values()])
       if (copy.sentTo === peer) this.#parts.copies.end(copy, EDEADSRCDST);
     for (const [endpoint, moved] of [...this.#parts.migration.moved]) {
@@ -72,7 +69,7 @@ export class Losses {
   /** The loss of a container may have ended the call of a process that is packed already: it is notified where it resumes. */
   #holdLoss(caller: LocalProcess): void {
     const { callTarget, endpoint, sequence } = caller;
-    if (caller.held.some((h) => isServed(kindOf(h.frame)))) return;
+    if (caller.held.some((h) => kindOf(h.frame) === FrameKind.Reply)) return;
     this.#parts.rendezvous.hold(
       caller,
       this.#parts.index,
@@ -83,9 +80,6 @@ export class Losses {
   #forgetCallersAt(process: LocalProcess, peer: number): void {
     for (const [key, waiting] of [...process.queue]) {
       if (!waiting.isPost && this.#parts.places.locate(waiting.source) === peer) process.queue.delete(key);
-    }
-    for (const source of [...process.asynchronous.keys()]) {
-      if (this.#parts.places.locate(source as Endpoint) === peer) process.asynchronous.delete(source);
     }
     for (const [caller, sequence] of [...process.owed]) {
       if (this.#parts.places.locate(caller as Endpoint) === peer)
@@ -113,10 +107,6 @@ export class Losses {
 
   /** The container that a call was sent to is lost. Had the partner moved away before, the call may live on there. */
   verify(caller: LocalProcess): void {
-    if (caller.callKind === CallKind.AwaitBind) {
-      this.#parts.rendezvous.reroute(caller);
-      return;
-    }
     const target = caller.callTarget;
     if (isSystemEndpoint(target)) {
       // It is sent again when the next primary is known (PrimaryChange).
@@ -149,10 +139,6 @@ export class Losses {
 
   /** Asks the partner's kernel whether the call waits there. */
   probe(caller: LocalProcess, isFinal: boolean): void {
-    if (caller.callKind === CallKind.AwaitBind) {
-      this.#parts.rendezvous.reroute(caller);
-      return;
-    }
     const { endpoint, callTarget, sequence, epoch, sentTo } = caller;
     if (caller.phase === Phase.Receiving) return;
     if (sentTo === this.#parts.index) {
@@ -183,6 +169,6 @@ function noteLoss(caller: LocalProcess, peer: number): void {
 /** Frames of a lost container say nothing any more, besides a reply, which was given. */
 function forgetHeld(process: LocalProcess, peer: number): void {
   if (process.held.length === 0) return;
-  process.held = process.held.filter((h) => h.peer !== peer || isServed(kindOf(h.frame)));
+  process.held = process.held.filter((h) => h.peer !== peer || kindOf(h.frame) === FrameKind.Reply);
   for (const held of process.held) if (held.peer === peer) held.peer = LOST;
 }

@@ -1,7 +1,7 @@
 import { ANY, type Endpoint, formatEndpoint, isSystemEndpoint } from './endpoint.js';
 import { EAGAIN, EBUSY, EDEADSRCDST, EINVAL, EMIGRATE, ENOTBIND, EONCOPY, ESLOTUSED, OK } from './errors.js';
-import { FrameKind, isServed, kindOf, makeFrame, sourceOf } from './frame.js';
-import { CallKind, LOCATING, LocalProcess, NO_BYTES, Phase } from './local-process.js';
+import { FrameKind, kindOf, makeFrame, sourceOf } from './frame.js';
+import { LOCATING, LocalProcess, NO_BYTES, Phase } from './local-process.js';
 import { LOST } from './losses.js';
 import { Message } from './message.js';
 import type { Owner } from './owner.js';
@@ -49,12 +49,9 @@ export class Migration {
   extract(endpoint: Endpoint): Uint8Array {
     const process = this.#mustBeFrozen(endpoint);
     process.isExtracted = true;
-    // It does not end here any more; the time that is left goes along.
-    this.#parts.deadlines.drop(process);
     const isCall = process.phase === Phase.Outstanding || process.phase === Phase.Receiving;
     const callData = process.phase === Phase.Outstanding ? process.callData : NO_BYTES;
     const endData = process.phase === Phase.Ended ? process.endData : NO_BYTES;
-    const grants = [...process.grants];
     const base64 = (message: Message) => Buffer.from(message.bytes).toString('base64');
     return packState(
       {
@@ -66,15 +63,15 @@ export class Migration {
         nextGrant: process.nextGrant,
         notifications: [...process.notifications],
         owed: [...process.owed],
-        grants: grants.flatMap(([id, g]) =>
-          'memory' in g ? [[id, g.to, g.access, g.memory.offset, g.memory.length]] : [],
-        ),
-        indirectGrants: grants.flatMap(([id, g]) =>
-          'from' in g ? [[id, g.to, g.access, g.from, g.grant]] : [],
-        ),
+        grants: [...process.grants].map(([id, { to, access, memory }]) => [
+          id,
+          to,
+          access,
+          memory.offset,
+          memory.length,
+        ]),
         phase: PHASE_NAMES[process.phase] ?? 'idle',
         callKind: process.callKind,
-        leftMs: Math.max(0, process.deadlineMs - this.#parts.nowMs()),
         callTarget: process.callTarget,
         sentTo: process.needsRouting ? LOCATING : process.sentTo,
         trail: isCall ? process.trail : [],
@@ -104,11 +101,8 @@ export class Migration {
       const memory = owner.grantMemory?.(endpoint, offset, length);
       if (memory !== undefined) process.grants.set(id, { to: to as Endpoint, access, memory });
     }
-    for (const [id, to, access, from, grant] of header.indirectGrants)
-      process.grants.set(id, { to: to as Endpoint, access, from: from as Endpoint, grant });
     process.phase = PHASES[header.phase];
     process.callKind = header.callKind;
-    process.deadlineMs = this.#parts.nowMs() + (header.leftMs ?? Number.POSITIVE_INFINITY);
     process.callTarget = header.callTarget as Endpoint;
     process.callMessage.bytes.set(Buffer.from(header.message, 'base64').subarray(0, 64));
     process.inbox.bytes.set(Buffer.from(header.inbox, 'base64').subarray(0, 64));
@@ -134,7 +128,6 @@ export class Migration {
     process.epoch = epoch;
     this.moved.delete(endpoint);
     this.#parts.places.directory.set(endpoint, this.#parts.index, epoch);
-    this.#parts.bindWaits.placed(endpoint);
     this.#thaw(process);
   }
 
@@ -164,7 +157,6 @@ export class Migration {
 
   commitAway(endpoint: Endpoint, to: number, epoch: number): void {
     const process = this.#mustBeFrozen(endpoint);
-    this.#parts.deadlines.clear(process);
     this.#parts.table.leave(process);
     this.#parts.places.directory.set(endpoint, to, epoch);
     if (this.moved.size >= MAX_MOVED) {
@@ -191,9 +183,6 @@ export class Migration {
     for (const waiting of process.queue.values()) {
       this.#parts.rendezvous.settle(endpoint, waiting.source, waiting.sequence, EMIGRATE, to, epoch);
     }
-    for (const { source, sequence } of process.asynchronous.values()) {
-      this.#parts.rendezvous.settle(endpoint, source, sequence, EMIGRATE, to, epoch);
-    }
     for (const [watcher, sequence] of process.watchers) {
       this.#parts.rendezvous.settle(endpoint, watcher, sequence, EMIGRATE, to, epoch);
     }
@@ -213,7 +202,6 @@ export class Migration {
     if (process.trail.some((index) => index !== this.#parts.index && !this.#parts.places.up.has(index)))
       process.mustVerify = true;
     if (process.isVerifying) process.mustVerify = true;
-    if (process.deadlineMs < Number.POSITIVE_INFINITY) this.#parts.deadlines.set(process, process.deadlineMs);
     const { held, endpoint } = process;
     process.held = [];
     for (const { peer, frame } of held) this.#redeliver(peer, frame);
@@ -223,7 +211,6 @@ export class Migration {
       const data = process.endData;
       process.endData = NO_BYTES;
       process.phase = Phase.Idle;
-      this.#parts.deadlines.clear(process);
       process.lastData = data;
       process.owner.onComplete?.(endpoint, process.endStatus, process.inbox, data);
     } else if (process.phase === Phase.Outstanding) {
@@ -249,10 +236,9 @@ export class Migration {
 
   #resumeReceive(process: LocalProcess): void {
     const source = process.callTarget;
-    const receives = process.callKind === CallKind.Receive;
     // Taking a message notifies its sender, whose next one must not find this process still receiving.
     process.phase = Phase.Idle;
-    if (receives && this.#parts.rendezvous.takeWaiting(process, source, process.inbox)) {
+    if (this.#parts.rendezvous.takeWaiting(process, source, process.inbox)) {
       this.#parts.rendezvous.complete(process, OK, process.inbox.words[0]!, process.inbox, process.lastData);
       return;
     }
@@ -276,13 +262,12 @@ export class Migration {
   #passOn(process: LocalProcess, peer: number, frame: Uint8Array, to: number, epoch: number): void {
     switch (kindOf(frame)) {
       case FrameKind.Reply:
-      case FrameKind.Relay:
       case FrameKind.Notify:
         if (peer === this.#parts.index) {
           if (this.#parts.places.up.has(to)) this.#parts.places.emit(to, frame);
         } else if (peer !== LOST) {
           this.#parts.delivery.returnFrame(peer, frame, to, epoch);
-        } else if (isServed(kindOf(frame))) {
+        } else if (kindOf(frame) === FrameKind.Reply) {
           // The reply's container is lost since; its caller must hear of that.
           if (this.#parts.places.up.has(to)) {
             this.#parts.losses.reportLost(to, process.endpoint, {

@@ -1,8 +1,5 @@
-import type { AsynchronousSends } from './asynchronous-sends.js';
-import type { BindWaits } from './bind-waits.js';
 import type { CallTimer } from './call-timer.js';
 import type { Copies } from './copies.js';
-import type { Deadlines } from './deadlines.js';
 import type { Delivery } from './delivery.js';
 import type { Losses } from './losses.js';
 import type { Migration } from './migration.js';
@@ -26,12 +23,7 @@ export interface Parts {
   primary: number;
   /** When the primary is lost another one will come: calls to servers wait for it. */
   awaitsPrimary: boolean;
-  readonly asynchronous: AsynchronousSends;
-  readonly bindWaits: BindWaits;
   readonly callTimer: CallTimer;
-  readonly deadlines: Deadlines;
-  /** A clock that never goes back; only differences of it are used. */
-  readonly nowMs: () => number;
   readonly primaryChange: PrimaryChange;
   readonly counters: IpcCounters;
   readonly table: ProcessTable;

@@ -1,7 +1,7 @@
 import { Directory } from './directory.js';
 import { type Endpoint, isSystemEndpoint } from './endpoint.js';
 import { EDEADSRCDST } from './errors.js';
-import { FIRST_ASYNCHRONOUS, FrameKind, kindOf, makeFrame, sequenceOf, sourceOf } from './frame.js';
+import { FrameKind, kindOf, makeFrame, sequenceOf, sourceOf } from './frame.js';
 import { LOCATING, Phase } from './local-process.js';
 import type { Parts } from './parts.js';
 
@@ -37,8 +37,6 @@ interface ParkedIn {
 export class Places {
   readonly directory: Directory;
   readonly up = new Set<number>();
-  /** What version of the protocol the kernels that are up understand. */
-  readonly versions = new Map<number, number>();
   readonly parkedOut = new Map<number, ParkedOut[]>();
   readonly parkedIn = new Map<number, ParkedIn[]>();
   readonly asked = new Set<number>();
@@ -71,11 +69,6 @@ export class Places {
 
   isKnown(endpoint: number): boolean {
     return this.#parts.table.find(endpoint) !== undefined || this.directory.indexOf(endpoint) !== undefined;
-  }
-
-  /** The kernel of `peer` understands the frames of this version. */
-  speaks(peer: number, version: number): boolean {
-    return peer === this.#parts.index || (this.versions.get(peer) ?? 0) >= version;
   }
 
   mayAskPrimary(): boolean {
@@ -201,10 +194,6 @@ export class Places {
       } else {
         this.#parts.copies.end(copy, EDEADSRCDST);
       }
-      return;
-    }
-    if (sequenceOf(frame) >= FIRST_ASYNCHRONOUS) {
-      this.#parts.asynchronous.located(sequenceOf(frame), isReachable);
       return;
     }
     if (kind === FrameKind.Send || kind === FrameKind.Watch) {

@@ -1,7 +1,7 @@
 import { type Endpoint, isServerEndpoint } from './endpoint.js';
 import { EMIGRATE } from './errors.js';
 import { FrameKind, makeFrame, readUnsigned } from './frame.js';
-import { CallKind, LOCATING, type LocalProcess, Phase } from './local-process.js';
+import { LOCATING, type LocalProcess, Phase } from './local-process.js';
 import { Message } from './message.js';
 import type { Parts } from './parts.js';
 import { awaitsReply } from './rendezvous.js';
@@ -44,7 +44,6 @@ export class PrimaryChange {
     const former = this.#parts.primary;
     if (index === former) return;
     this.#parts.primary = index;
-    if (former === this.#parts.index) this.#parts.bindWaits.clear();
     this.#askAgain();
     this.#sendAgain(former);
   }
@@ -85,19 +84,12 @@ export class PrimaryChange {
 
   pauseServers(): void {
     this.#putBackPostponed();
-    for (const server of this.#servers()) {
-      server.isPaused = true;
-      // After the barrier its tables say what nobody has taken. They go along with it, and are sent from the next primary.
-      this.#parts.asynchronous.withdraw(server);
-    }
+    for (const server of this.#servers()) server.isPaused = true;
   }
 
   resumeServers(): void {
     for (const server of this.#servers()) server.isPaused = false;
-    for (const server of this.#servers()) {
-      this.#parts.asynchronous.resume(server);
-      this.#parts.rendezvous.drain(server);
-    }
+    for (const server of this.#servers()) this.#parts.rendezvous.drain(server);
   }
 
   putBack(endpoint: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): boolean {
@@ -134,10 +126,7 @@ export class PrimaryChange {
 
   dropServers(to: number = this.#parts.primary): void {
     const { table, index } = this.#parts;
-    for (const server of this.#servers()) {
-      table.leave(server);
-      this.#parts.asynchronous.forget(server);
-    }
+    for (const server of this.#servers()) table.leave(server);
     if (to !== this.#parts.primary) this.setPrimary(to);
     else this.#sendAgain(index);
   }
@@ -201,11 +190,9 @@ export class PrimaryChange {
 
   /** Calls to servers that were sent to `former` and have no reply. */
   #sendAgain(former: number): void {
-    this.#parts.asynchronous.sendAgain(former);
     for (const caller of [...this.#parts.table.processes]) {
       const isCall = caller.phase === Phase.Outstanding || caller.phase === Phase.Receiving;
-      const isForPrimary = isServerEndpoint(caller.callTarget) || caller.callKind === CallKind.AwaitBind;
-      if (!isCall || caller.sentTo !== former || !isForPrimary) continue;
+      if (!isCall || caller.sentTo !== former || !isServerEndpoint(caller.callTarget)) continue;
       if (caller.isExtracted) {
         caller.sentTo = LOCATING;
         caller.needsRouting = true;

@@ -112,8 +112,8 @@ describe('what the migration of M3-IPC left open', () => {
     cluster.move(a.endpoint, 1, 0, a.owner, 2);
     cluster.settle();
     const into = message(0);
-    expect([two.tryReceive(b.endpoint, ANY, into), into.type, into.source]).toEqual([OK, 5, a.endpoint]);
-    expect(two.tryReceive(b.endpoint, ANY, into)).not.toBe(OK);
+    expect([two.receive(b.endpoint, ANY, into), into.type, into.source]).toEqual([OK, 5, a.endpoint]);
+    expect(two.receive(b.endpoint, ANY, into)).not.toBe(OK);
     expect(two.reply(b.endpoint, a.endpoint, message(6))).toBe(OK);
     cluster.settle();
     expect(a.owner.ends).toEqual([[OK, 6, b.endpoint, '']]);
@@ -171,21 +171,20 @@ describe('what the migration of M3-IPC left open', () => {
     expect(one.isBound(a.endpoint)).toBe(true);
   });
 
-  it('a caller with a time does not wait longer because its partner moves', () => {
+  it('a call that times out while its partner moves is not delivered', () => {
     const cluster = new Cluster(3);
     const [, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
     const [a, b] = [cluster.guest(1, 40), cluster.guest(2, 41)];
-    expect(one.sendWithin(50, a.endpoint, b.endpoint, message(1))).toBe(SUSPENDED);
+    expect(one.send(a.endpoint, b.endpoint, message(1))).toBe(SUSPENDED);
     cluster.settle();
     expect(two.freeze(b.endpoint)).toBe(OK);
     two.extract(b.endpoint);
-    cluster.nowMs = 50;
-    one.expire();
+    one.cancel(a.endpoint, ETIMEDOUT);
     cluster.settle();
     expect(a.owner.ends.map(([status]) => status)).toEqual([ETIMEDOUT]);
     two.rollback(b.endpoint);
     cluster.settle();
-    expect(two.tryReceive(b.endpoint, ANY, message(0))).not.toBe(OK);
+    expect(two.receive(b.endpoint, ANY, message(0))).not.toBe(OK);
   });
 });
 

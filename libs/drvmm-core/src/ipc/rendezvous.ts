@@ -1,26 +1,13 @@
 import { isDeadlock } from './deadlock.js';
 import { ANY, type Endpoint, isServerEndpoint } from './endpoint.js';
+import { EAGAIN, EDEADSRCDST, ELOCKED, EMIGRATE, ENOTBIND, OK, SUSPENDED } from './errors.js';
 import {
-  EAGAIN,
-  EDEADSRCDST,
-  ELOCKED,
-  EMIGRATE,
-  ENOSYS,
-  ENOTBIND,
-  ENOTREADY,
-  OK,
-  SUSPENDED,
-} from './errors.js';
-import {
-  COMPLETE_CALLS_SINCE,
   EXPECTS_REPLY,
-  FIRST_ASYNCHRONOUS,
   FrameKind,
   kindOf,
   MESSAGE_END,
   makeFrame,
   makeMessageFrame,
-  NONBLOCKING,
   sequenceOf,
   sourceOf,
 } from './frame.js';
@@ -35,8 +22,6 @@ import { UNREACHABLE } from './places.js';
 const MAX_WAITING_POSTS = 4_096;
 /** Frames held for a process that is being moved: a reply, copies, and one notification per source. */
 const MAX_HELD_FRAMES = 4_096;
-/** Servers that hand one request on to each other more often than this go in a circle. */
-export const MAX_RELAYS = 16;
 
 /** The message of a call that ended without one. */
 export const NOTHING = new Message();
@@ -71,35 +56,13 @@ export class Rendezvous {
     return status;
   }
 
-  /** A server here or elsewhere has handed the request of `caller` on: its own kernel, this one, brings it there. */
-  relay(caller: LocalProcess, to: Endpoint, message: Message, data: Uint8Array): void {
-    if (++caller.relays > MAX_RELAYS) {
-      this.complete(caller, ELOCKED, caller.callTarget, NOTHING, NO_BYTES);
-      return;
-    }
-    caller.callTarget = to;
-    caller.callMessage.copyFrom(message);
-    caller.callMessage.words[0] = caller.endpoint;
-    caller.callData = data.length > 0 ? new Uint8Array(data) : NO_BYTES;
-    caller.isVerifying = false;
-    caller.refutedIndex = -1;
-    this.reroute(caller);
-  }
-
   /** Brings an outstanding call to where its target is. SUSPENDED: it waits there, or was handed over. */
   #route(caller: LocalProcess): number {
-    if (caller.callKind === CallKind.AwaitBind) return this.#parts.bindWaits.route(caller);
     const to = caller.callTarget;
     const target = this.#parts.table.find(to);
     const expectsReply = caller.callKind === CallKind.Sendrec;
     if (target === undefined) {
-      if (caller.callKind === CallKind.TrySend) {
-        const { directory, up } = this.#parts.places;
-        const at = directory.indexOf(to);
-        if (at !== undefined && up.has(at) && !this.#parts.places.speaks(at, COMPLETE_CALLS_SINCE))
-          return ENOSYS;
-      }
-      const flags = expectsReply ? EXPECTS_REPLY : caller.callKind === CallKind.TrySend ? NONBLOCKING : 0;
+      const flags = expectsReply ? EXPECTS_REPLY : 0;
       const { endpoint, sequence, epoch, callMessage, callData } = caller;
       const frame = makeMessageFrame(
         FrameKind.Send,
@@ -130,7 +93,6 @@ export class Rendezvous {
       if (!expectsReply) this.settle(to, endpoint, sequence, OK);
       return SUSPENDED;
     }
-    if (caller.callKind === CallKind.TrySend) return ENOTREADY;
     if (isDeadlock(this.#parts.table, caller, to)) return ELOCKED;
     target.queue.set(caller.endpoint, {
       source: caller.endpoint,
@@ -221,7 +183,7 @@ export class Rendezvous {
         server.isBusy = false;
         continue;
       }
-      const waiting = takeOf(server.asynchronous, ANY) ?? takeOf(server.queue, ANY);
+      const waiting = takeOf(server.queue, ANY);
       if (waiting === undefined) return;
       const { source, sequence, expectsReply, isPost, data } = waiting;
       server.inbox.copyFrom(waiting.message);
@@ -254,29 +216,7 @@ export class Rendezvous {
     return OK;
   }
 
-  /** A message of senda for one who does not take it now. */
-  keepAsynchronous(
-    target: LocalProcess,
-    source: Endpoint,
-    sequence: number,
-    message: Message,
-    data: Uint8Array,
-  ): void {
-    const kept = new Message();
-    kept.copyFrom(message);
-    const isPost = false;
-    const waiting = {
-      source,
-      sequence,
-      expectsReply: false,
-      isPost,
-      message: kept,
-      data: new Uint8Array(data),
-    };
-    target.asynchronous.set(source, waiting);
-  }
-
-  /** What waits for a receiver already: notifications first, then messages of senda, then senders in order (MINIX). */
+  /** What waits for a receiver already: notifications first, then senders in order (MINIX). */
   takeWaiting(receiver: LocalProcess, source: number, message: Message): boolean {
     const notifier = nextNotification(receiver, source);
     if (notifier !== undefined) {
@@ -285,7 +225,7 @@ export class Rendezvous {
       receiver.lastData = NO_BYTES;
       return true;
     }
-    const waiting = takeOf(receiver.asynchronous, source) ?? takeOf(receiver.queue, source);
+    const waiting = takeOf(receiver.queue, source);
     if (waiting === undefined) return false;
     message.copyFrom(waiting.message);
     message.words[0] = waiting.source;
@@ -326,8 +266,6 @@ export class Rendezvous {
     process.mustVerify = false;
     process.lostMeanwhile = null;
     if (process.timedCall === process.sequence && status === OK) this.#parts.callTimer.end(process);
-    if (process.deadlineAt >= 0) this.#parts.deadlines.clear(process);
-    if (process.callKind === CallKind.AwaitUnbind && status === EDEADSRCDST) status = OK;
     if (process.isFrozen) {
       process.phase = Phase.Ended;
       process.endStatus = status;
@@ -350,10 +288,7 @@ export class Rendezvous {
   ): void {
     const local = this.#parts.table.find(caller);
     if (local !== undefined) {
-      if (sequence >= FIRST_ASYNCHRONOUS) {
-        const { asynchronous, index } = this.#parts;
-        asynchronous.settled(target, caller, sequence, status, hintIndex, hintEpoch, index);
-      } else if (local.isExtracted) {
+      if (local.isExtracted) {
         this.hold(
           local,
           this.#parts.index,
@@ -382,7 +317,6 @@ export class Rendezvous {
   abandonCall(caller: LocalProcess): void {
     if (caller.phase !== Phase.Outstanding && caller.phase !== Phase.Receiving) return;
     const { endpoint, callTarget, sequence } = caller;
-    if (caller.callKind === CallKind.AwaitBind) this.#parts.bindWaits.forget(endpoint, sequence);
     const target = this.#parts.table.find(callTarget);
     if (target !== undefined) {
       target.watchers.delete(endpoint);
@@ -428,13 +362,9 @@ export class Rendezvous {
   ): void {
     if (caller.phase !== Phase.Outstanding && caller.phase !== Phase.Receiving) return;
     if (caller.sequence !== sequence || caller.callTarget !== target) return;
-    if (caller.callKind === CallKind.AwaitBind) {
-      this.#parts.bindWaits.answered(caller, status, hintIndex, hintEpoch, peer);
-      return;
-    }
     if (status !== EMIGRATE && status !== ENOTBIND) {
       // A request ends well by its reply alone.
-      if (status === OK && caller.callKind !== CallKind.Send && caller.callKind !== CallKind.TrySend) return;
+      if (status === OK && caller.callKind !== CallKind.Send) return;
       const queue = this.#parts.table.find(target)?.queue;
       if (queue?.get(caller.endpoint)?.sequence === sequence) queue.delete(caller.endpoint);
       this.complete(caller, status > 0 ? EDEADSRCDST : status, target, NOTHING, NO_BYTES);
@@ -463,7 +393,7 @@ export class Rendezvous {
 }
 
 export const hasWaiting = (process: LocalProcess): boolean =>
-  process.queue.size > 0 || process.notifications.size > 0 || process.asynchronous.size > 0;
+  process.queue.size > 0 || process.notifications.size > 0;
 
 export function takesNow(target: LocalProcess, source: number): boolean {
   if (target.isServer) return !target.isBusy && !target.isPaused && !hasWaiting(target);

@@ -1,4 +1,3 @@
-import { AMF_DONE, AMF_NOREPLY, AMF_VALID, type AsynchronousMessage } from '../ipc/asynchronous-sends.js';
 import { ANY, type Endpoint, formatEndpoint, makeEndpoint, PM, SYSTASK, VFS } from '../ipc/endpoint.js';
 import { OK, SUSPENDED, statusName } from '../ipc/errors.js';
 import { FrameKind } from '../ipc/frame.js';
@@ -26,8 +25,6 @@ const CONSTANT_BYTES = 70_000;
 const CHASE_EVERY_STEPS = 100;
 const REQUEST = 1;
 const REPLY = 2;
-/** Word 5 of a request that PM hands on to VFS. */
-const HAND_ON = 7;
 
 type Doing = 'nothing' | 'send' | 'sendrec' | 'receive';
 
@@ -43,8 +40,6 @@ class Guest {
   grant = 0;
   epoch = 1;
   isMoving = false;
-  /** Its present request is one that PM hands on. */
-  isHandedOn = false;
 
   constructor(
     readonly endpoint: Endpoint,
@@ -145,15 +140,8 @@ export class IpcWorld {
         if (self !== server) this.fail('a message for somebody else');
         const { source } = message;
         const number = message.words[2]!;
-        if (message.words[5] !== HAND_ON || server === PM) this.arrived(source, server, number);
-        else this.handedOn(source, number);
+        this.arrived(source, server, number);
         this.checkData(message, data);
-        // PM relays some, and VFS replies to them.
-        if (server === PM && message.words[5] === HAND_ON) {
-          if (this.kernels[0]!.relay(PM, source, VFS, message, data) !== OK)
-            this.fail('a request is not handed on');
-          return;
-        }
         if (this.random() < 0.5) {
           message.words[1] = REPLY;
           this.kernels[0]!.reply(server, source, message);
@@ -226,15 +214,6 @@ export class IpcWorld {
     this.received.set(key, number);
   }
 
-  /** What PM has handed on to VFS comes there once, after it came to PM. */
-  handedOn(from: Endpoint, number: number): void {
-    const key = `${from}>${PM}>${VFS}`;
-    const last = this.received.get(key) ?? 0;
-    if (number <= last || number > (this.received.get(`${from}>${PM}`) ?? 0))
-      this.fail(`request ${number} of ${formatEndpoint(from)} is handed on after ${last}`);
-    this.received.set(key, number);
-  }
-
   checkData(message: Message, data: Uint8Array): void {
     if (data.length !== message.words[4])
       this.fail(`${data.length} bytes ride instead of ${message.words[4]}`);
@@ -286,8 +265,7 @@ export class IpcWorld {
 
   checkReply(guest: Guest, message: Message): void {
     this.counts.replies++;
-    const answers = guest.isHandedOn ? VFS : guest.partner;
-    if (message.source !== answers || message.words[2] !== guest.number || message.type !== REPLY) {
+    if (message.source !== guest.partner || message.words[2] !== guest.number || message.type !== REPLY) {
       this.fail(
         `${formatEndpoint(guest.endpoint)} gets a reply to ${message.words[2]}, asked ${guest.number}`,
       );
@@ -328,10 +306,7 @@ export class IpcWorld {
       const message = new Message();
       guest.doing = 'receive';
       guest.partner = from;
-      const tries = !this.isDraining && this.random() < 0.2;
-      const status = tries
-        ? kernel.tryReceive(endpoint, from, message)
-        : kernel.receive(endpoint, from, message);
+      const status = kernel.receive(endpoint, from, message);
       if (status === SUSPENDED) return;
       guest.doing = 'nothing';
       if (status === OK) this.took(guest, message, kernel.lastReplyData(endpoint));
@@ -354,18 +329,12 @@ export class IpcWorld {
     message.words[2] = number;
     message.words[3] = expectsReply ? 1 : 0;
     message.words[4] = data.length;
-    guest.isHandedOn = expectsReply && to === PM && this.random() < 0.4;
-    message.words[5] = guest.isHandedOn ? HAND_ON : 0;
     guest.doing = expectsReply ? 'sendrec' : 'send';
     guest.partner = to;
     guest.number = number;
-    const tries = !this.isDraining && this.random() < 0.2;
     const status = expectsReply
       ? kernel.sendrec(endpoint, to, message, data)
-      : tries
-        ? kernel.trySend(endpoint, to, message, data)
-        : kernel.send(endpoint, to, message, data);
-    if (status === SUSPENDED && this.random() < 0.1) kernel.limit(endpoint, this.below(200));
+      : kernel.send(endpoint, to, message, data);
     this.note(
       `${formatEndpoint(endpoint)}@${guest.node} ${guest.doing} ${number} to ${formatEndpoint(to)}: ${statusName(status)}`,
     );
@@ -424,28 +393,6 @@ export class IpcWorld {
     const message = new Message();
     message.words[2] = this.nextNumber(PM, task);
     this.kernels[0]!.post(PM, task, message);
-  }
-
-  /** PM's table: what is over leaves it, and one more comes. */
-  readonly table: AsynchronousMessage[] = [];
-
-  senda(): void {
-    for (let at = this.table.length - 1; at >= 0; at--)
-      if (this.isOver(this.table[at]!)) this.table.splice(at, 1);
-    const { endpoint } = this.guests[this.below(this.guests.length)]!;
-    const message = new Message();
-    message.words[1] = REQUEST;
-    message.words[2] = this.nextNumber(PM, endpoint);
-    // Not the reply to a request of the guest, which PM may still owe.
-    const flags = AMF_VALID | AMF_NOREPLY;
-    this.table.push({ flags, destination: endpoint, result: 0, message });
-    if (this.kernels[0]!.senda(PM, [...this.table]) !== OK) this.fail('a table is refused');
-  }
-
-  isOver({ flags, result, destination, message }: AsynchronousMessage): boolean {
-    if ((flags & AMF_DONE) === 0) return false;
-    if (result === OK) this.mustHaveArrived.push({ from: PM, to: destination, number: message.words[2]! });
-    return true;
   }
 
   copy(): void {
@@ -687,8 +634,7 @@ export class IpcWorld {
       else if (dice < 0.75) this.act(this.guests[this.below(this.guests.length)]!);
       else if (dice < 0.8) this.replyToDeferred();
       else if (dice < 0.83) this.notify();
-      else if (dice < 0.84) this.post();
-      else if (dice < 0.85) this.senda();
+      else if (dice < 0.85) this.post();
       else if (dice < 0.86) this.copy();
       else if (dice < 0.88) this.cancelSome();
       else if (dice < 0.91) this.startMigration();
@@ -705,7 +651,6 @@ export class IpcWorld {
         }
       } else if (dice < 0.995 && faults.cuts) this.cutLink();
       else if (dice < 0.997 && faults.crashes) this.crash();
-      for (const kernel of this.kernels) if (kernel.nextDeadlineMs <= this.time) kernel.expire();
       if (faults.chases && i % CHASE_EVERY_STEPS === 0)
         for (const kernel of this.kernels) kernel.chaseDeadlocks();
       this.checkOwners();
@@ -758,8 +703,6 @@ export class IpcWorld {
   checkEnd(): void {
     for (const guest of this.guests) {
       if (!guest.isAlive) continue;
-      const waits = this.table.some((entry) => entry.destination === guest.endpoint && !this.isOver(entry));
-      if (waits) this.fail(`${formatEndpoint(guest.endpoint)} never takes what PM has sent to it by senda`);
       for (const source of [PM, VFS]) {
         const key = `${source}>${guest.endpoint}`;
         const notified = this.notifiedAt.get(key);

@@ -27,7 +27,7 @@ export enum LinkKind {
   Pong = 7,
   /** The sender ends; body: why, UTF-8. */
   Goodbye = 8,
-  /** The sender has a new certificate: dial it again. From version 2 of the protocol on. */
+  /** The sender has a new certificate: dial it again. */
   Renew = 9,
 }
 

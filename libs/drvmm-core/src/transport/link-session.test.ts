@@ -117,12 +117,11 @@ describe('two releases on one link', () => {
     return said;
   }
 
-  it('speak the greatest version that both know, and ask for nothing beyond it', () => {
+  it('speak the greatest version that both know', () => {
     expect(join()).toEqual([
       ['version 3', 'asked'],
       ['version 3', 'renew'],
     ]);
-    expect(join([1, 1], undefined)).toEqual([['version 1'], ['version 1']]);
     expect(join([1, 5], [2, 3])).toEqual([
       ['version 3', 'asked'],
       ['version 3', 'renew'],

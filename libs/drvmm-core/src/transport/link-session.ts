@@ -31,10 +31,9 @@ const SLOW_REDIAL_FACTOR = 4;
 
 /**
  * Versions of what containers say to each other, so that two releases of one DRVM can live together while it is upgraded:
- * the greater of a release is spoken where both know it. 2: Renew; Relay, AwaitBind and non-blocking sends of IPC. 3: Chase.
+ * the greater of a release is spoken where both know it.
  */
-export const LINK_VERSIONS: readonly [min: number, max: number] = [1, 3];
-const RENEWAL_SINCE = 2;
+export const LINK_VERSIONS: readonly [min: number, max: number] = [3, 3];
 
 /** What the session asks of its shell. None of it may call the session back at once, besides sendIpc and sendControl. */
 export interface LinkPort {
@@ -516,9 +515,9 @@ export class LinkSession {
     if (isConnected) this.#port.disconnect(reason);
   }
 
-  /** Asks the peer to dial again. False: it cannot be asked now, or is too old to understand. */
+  /** Asks the peer to dial again. False: it cannot be asked now. */
   askRenewal(): boolean {
-    if (this.#connection !== Connection.Open || this.#version < RENEWAL_SINCE) return false;
+    if (this.#connection !== Connection.Open) return false;
     this.#writeAlone(LinkKind.Renew, EMPTY);
     return true;
   }

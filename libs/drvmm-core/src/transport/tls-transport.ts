@@ -298,11 +298,11 @@ class TlsTransport implements Transport {
         control: (frame) => peer.pipe?.onFrame?.(frame),
         drained: () => this.events.drained?.(index),
         renew: () => this.#renew(peer),
-        up: (incarnation, version) => {
+        up: (incarnation) => {
           peer.retryMs = FIRST_RETRY_MS;
           peer.pipe = new ControlPipe(session);
           peer.rpc = new RpcPeer(peer.pipe, `container ${index}`);
-          this.events.peerUp(index, incarnation, version);
+          this.events.peerUp(index, incarnation);
           if (peer.rpc !== null) this.events.control(index, peer.rpc);
         },
         lost: (reason) => {

@@ -34,8 +34,7 @@ export interface TransportEvents {
    * In order, exactly once. The frame is the receiver's to keep, unless it returns true: then its bytes may be used again.
    */
   ipc(peer: number, frame: Uint8Array): boolean;
-  /** `version`: of the protocol, the greatest that both sides speak. */
-  peerUp(peer: number, incarnation: string, version: number): void;
+  peerUp(peer: number, incarnation: string): void;
   /** The session with the peer is over; what was in progress is lost. Followed by peerUp when it comes (back). */
   peerLost(peer: number, reason: string): void;
   /** The control lane of a new session; comes right after peerUp. Register handlers at once. */

@@ -203,8 +203,8 @@ export class BatchContainer implements DvosContainer {
     if (this.#isPrimary && this.#coldStart.mayOpenAlone()) this.#openPrimary(dataFolder);
     transport.events = {
       ipc: (peer, frame) => this.#ipc.deliver(peer, frame),
-      peerUp: (peer, _incarnation, version) => {
-        this.#ipc.peerUp(peer, version);
+      peerUp: (peer) => {
+        this.#ipc.peerUp(peer);
         this.#dispatch();
       },
       // What ran there fails with its call, and starts again elsewhere.

@@ -19,9 +19,9 @@ export class PeerSessions {
       : (this.incarnations.get(peer) ?? null);
   }
 
-  up(peer: number, incarnation: string, version: number): void {
+  up(peer: number, incarnation: string): void {
     this.incarnations.set(peer, incarnation);
-    this.parts.ipc.peerUp(peer, version);
+    this.parts.ipc.peerUp(peer);
     this.parts.inet.reached(peer);
     if (peer === this.parts.primaryIndex) this.parts.announce();
     if (this.parts.seat !== null) {
