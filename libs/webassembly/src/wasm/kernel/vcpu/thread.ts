@@ -21,7 +21,7 @@ import {
 export const THREAD_BYTES = 16 * 1024 * 1024;
 
 /** A container outlives an upgrade and starts threads from the installed files, so this path must not change. */
-const MAIN = new URL('./main.js', import.meta.url);
+const MAIN = new URL('../../../../dist/wasm/kernel/vcpu/main.js', import.meta.url);
 
 const grow = (process: GuestProcess, pages: number): number =>
   mustWaitToGrow(process, pages) ? MUST_WAIT : growMemory(process, pages);
