@@ -9,6 +9,7 @@ import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { PlanAdmission } from '../plans/plan-admission.js';
 import { PlansService } from '../plans/plans.service.js';
 import {
   fenceIfReadOff,
@@ -95,10 +96,11 @@ export class FailureWatch extends RecurringService {
     private readonly witnesses: Witnesses,
     private readonly power: PowerService,
     private readonly plans: PlansService,
+    private readonly admission: PlanAdmission,
     private readonly primaries: SilentPrimaries,
   ) {
     super();
-    plans.beforeEvacuation = fenceIfReadOff;
+    admission.beforeEvacuation = fenceIfReadOff;
   }
 
   override async stop(): Promise<void> {
@@ -258,7 +260,7 @@ export class FailureWatch extends RecurringService {
       this.#logger.warn(`no slice of ${plan.node} can be rebuilt on another node: ${why}`);
       return;
     }
-    const { id } = await this.plans.apply(SYSTEM, plan.id);
+    const { id } = await this.admission.apply(SYSTEM, plan.id);
     await recordEvacuation(this.database.unrestricted, nodeId, id);
   }
 

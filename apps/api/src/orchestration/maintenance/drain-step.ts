@@ -4,7 +4,7 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { PlansService } from '../plans/plans.service.js';
+import { DrainsService } from '../plans/drains.service.js';
 import { DrainWaits } from './drain-waits.js';
 import { type MaintenanceStep } from './maintenance-steps.js';
 import { type MaintainedNode, measuresOf } from './maintenance-work.js';
@@ -34,7 +34,7 @@ const UPGRADE_AWAY_MS = 300_000;
 @Injectable()
 export class DrainStep {
   constructor(
-    private readonly plans: PlansService,
+    private readonly drains: DrainsService,
     private readonly upgrades: UpgradeSteps,
     private readonly waits: DrainWaits,
     private readonly support: StepSupport,
@@ -104,7 +104,7 @@ export class DrainStep {
     const measures =
       work.upgrade || (await this.waits.blockersOf(node, allowed))?.length === 0 ? allowed : {};
     const leavesGpus = work.drainWithinSeconds !== undefined || allowed.saveJobs || allowed.suspend;
-    return this.plans.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
+    return this.drains.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
       ...measures,
       leavesGpus,
     });

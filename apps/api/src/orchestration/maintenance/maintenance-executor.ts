@@ -28,7 +28,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { leftBusy } from '../plans/departures.js';
-import { PlansService } from '../plans/plans.service.js';
+import { DrainsService } from '../plans/drains.service.js';
 import { DrainStep } from './drain-step.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import {
@@ -75,7 +75,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     private readonly database: Database,
     private readonly session: LedgerSession,
     private readonly power: PowerService,
-    private readonly plans: PlansService,
+    private readonly drains: DrainsService,
     private readonly upgrades: UpgradeSteps,
     private readonly drain: DrainStep,
     private readonly support: StepSupport,
@@ -317,7 +317,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     context: OperationContext,
     signal: AbortSignal,
   ): Promise<Child> {
-    const begin = () => this.plans.restore(actorOf(context), node.id, workOf(context).mode, cause);
+    const begin = () => this.drains.restore(actorOf(context), node.id, workOf(context).mode, cause);
     let id = await this.support.childOf(cause, context.operationId);
     for (let attempt = 1; ; attempt++, id = null) {
       if (id === null) await this.support.untilUp(node, deadline, signal);

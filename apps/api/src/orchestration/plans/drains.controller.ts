@@ -7,8 +7,8 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { DrainPreviewService } from './drain-preview.service.js';
+import { DrainsService } from './drains.service.js';
 import { AllowUnprotected, DrainPreviewRequest } from './plan-request.js';
-import { PlansService } from './plans.service.js';
 
 /** Without a mode the node is opened at once, and what left it stays where it is. */
 const RestoreRequest = z.strictObject({ mode: z.enum(RESTORE_MODES).optional() });
@@ -22,7 +22,7 @@ const ACCEPTED = 202;
 @RestController('api/v1/nodes', 'nodes')
 export class DrainsController {
   constructor(
-    private readonly plans: PlansService,
+    private readonly drains: DrainsService,
     private readonly previews: DrainPreviewService,
   ) {}
 
@@ -52,7 +52,7 @@ export class DrainsController {
     @Param('node') reference: string,
     @ParsedBody(DrainRequest) request: z.infer<typeof DrainRequest>,
   ): Promise<OperationView> {
-    return this.plans.drain(actor, reference, false, undefined, request.allowUnprotected);
+    return this.drains.drain(actor, reference, false, undefined, request.allowUnprotected);
   }
 
   @Post(':node/retire')
@@ -62,7 +62,7 @@ export class DrainsController {
     problems: ['StaleGeneration'],
   })
   retire(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<OperationView> {
-    return this.plans.drain(actor, reference, true);
+    return this.drains.drain(actor, reference, true);
   }
 
   @Post(':node/restore')
@@ -81,7 +81,7 @@ export class DrainsController {
   ): Promise<NodeDetailView | OperationView> {
     reply.code(request.mode === undefined ? OK : ACCEPTED);
     return request.mode === undefined
-      ? this.plans.open(actor, reference)
-      : this.plans.restore(actor, reference, request.mode);
+      ? this.drains.open(actor, reference)
+      : this.drains.restore(actor, reference, request.mode);
   }
 }

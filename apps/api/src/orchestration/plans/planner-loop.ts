@@ -6,6 +6,8 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { LoadMarks } from './load-marks.js';
+import { PlanAdmission } from './plan-admission.js';
+import { PlanRecords } from './plan-records.js';
 import { type KeptSettings, modeOf, policyOf } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
 import { quietBecause } from './planner-window.js';
@@ -41,6 +43,8 @@ export class PlannerLoop extends RecurringService {
     private readonly settings: PlannerSettings,
     private readonly marks: LoadMarks,
     private readonly plans: PlansService,
+    private readonly admission: PlanAdmission,
+    private readonly records: PlanRecords,
   ) {
     super();
   }
@@ -75,10 +79,10 @@ export class PlannerLoop extends RecurringService {
       const plan = await this.plans.make(PLANNER, { kind }, 'automatic');
       if (plan.steps.length === 0) {
         // Plans that nobody asked for and that say nothing are not kept: there would be one a minute.
-        await this.plans.discardUnapplied(plan.id);
+        await this.records.discardUnapplied(plan.id);
         return;
       }
-      const { id } = await this.plans.apply(PLANNER, plan.id);
+      const { id } = await this.admission.apply(PLANNER, plan.id);
       this.#logger.log(`${kind}: ${plan.steps.length} steps, ${plan.gain.summary}; operation ${id}`);
     } catch (thrown) {
       const error = DrvsError.from(thrown);

@@ -5,12 +5,18 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { PlanAdmission } from './plan-admission.js';
+import { PlanRecords } from './plan-records.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
 @RestController('api/v1/plans', 'plans')
 export class PlansController {
-  constructor(private readonly plans: PlansService) {}
+  constructor(
+    private readonly plans: PlansService,
+    private readonly admission: PlanAdmission,
+    private readonly records: PlanRecords,
+  ) {}
 
   @Post()
   @Endpoint({
@@ -33,13 +39,13 @@ export class PlansController {
     @CurrentActor() actor: Actor,
     @ParsedQuery(PageQuery) page: PageQuery,
   ): Promise<Page<ClusterPlanView>> {
-    return this.plans.list(actor, page);
+    return this.records.list(actor, page);
   }
 
   @Get(':id')
   @Endpoint({ summary: 'Show a plan', response: ClusterPlanView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<ClusterPlanView> {
-    return this.plans.show(actor, id);
+    return this.records.show(actor, id);
   }
 
   @Post(':id/apply')
@@ -49,7 +55,7 @@ export class PlansController {
     problems: ['StaleGeneration'],
   })
   apply(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
-    return this.plans.apply(actor, id);
+    return this.admission.apply(actor, id);
   }
 
   @Post(':id/undo')

@@ -7,11 +7,14 @@ import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { DrainPreviewService } from './drain-preview.service.js';
 import { DrainsController } from './drains.controller.js';
+import { DrainsService } from './drains.service.js';
 import { LiveStates } from './live-state.service.js';
 import { LoadMarks } from './load-marks.js';
 import { MendingController } from './mending.controller.js';
+import { PlanAdmission } from './plan-admission.js';
 import { PlanExecutor } from './plan-executor.js';
 import { PlanParking } from './plan-parking.js';
+import { PlanRecords } from './plan-records.js';
 import { PlanSlices } from './plan-slices.js';
 import { PlannerLoop } from './planner-loop.js';
 import { PlannerSettingsController } from './planner-settings.controller.js';
@@ -35,11 +38,14 @@ import { WhatIfService } from './what-if.service.js';
   ],
   providers: [
     DrainPreviewService,
+    DrainsService,
     LiveStates,
     LoadMarks,
     PlannerSettings,
     PlannerLoop,
     PlansService,
+    PlanAdmission,
+    PlanRecords,
     PlanExecutor,
     PlanParking,
     PlanSlices,
@@ -47,6 +53,15 @@ import { WhatIfService } from './what-if.service.js';
     UnparkLoop,
     WhatIfService,
   ],
-  exports: [DrainPreviewService, LiveStates, PlansService, PlannerSettings, WhatIfService],
+  exports: [
+    DrainPreviewService,
+    DrainsService,
+    LiveStates,
+    PlanAdmission,
+    PlanRecords,
+    PlansService,
+    PlannerSettings,
+    WhatIfService,
+  ],
 })
 export class PlansModule {}

@@ -15,6 +15,9 @@ import { IdArg } from '../../platform/graphql/id-argument.js';
 import { orNull } from '../../platform/graphql/or-null.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrainPreviewService } from './drain-preview.service.js';
+import { DrainsService } from './drains.service.js';
+import { PlanAdmission } from './plan-admission.js';
+import { PlanRecords } from './plan-records.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 import { ClusterPlan, ClusterPlanConnection, DrainPreview } from './plans.types.js';
@@ -24,6 +27,9 @@ import { ClusterPlan, ClusterPlanConnection, DrainPreview } from './plans.types.
 export class PlansResolver {
   constructor(
     private readonly plans: PlansService,
+    private readonly drains: DrainsService,
+    private readonly admission: PlanAdmission,
+    private readonly records: PlanRecords,
     private readonly reads: NodeObjects,
     private readonly previews: DrainPreviewService,
   ) {}
@@ -42,12 +48,12 @@ export class PlansResolver {
 
   @Query(() => ClusterPlanConnection, { name: 'plans', description: 'Newest first' })
   async planList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<ClusterPlan>> {
-    return connection(await this.plans.list(actor, pageQuery(args)), 'id');
+    return connection(await this.records.list(actor, pageQuery(args)), 'id');
   }
 
   @Query(() => ClusterPlan, { nullable: true })
   plan(@Reader() actor: Actor, @IdArg('id') id: string): Promise<ClusterPlan | null> {
-    return orNull(() => this.plans.show(actor, id));
+    return orNull(() => this.records.show(actor, id));
   }
 
   @Mutation(() => ClusterPlan, {
@@ -76,7 +82,7 @@ export class PlansResolver {
 
   @Mutation(() => Operation)
   async applyPlan(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.plans.apply(actor, id));
+    return operationObject(await this.admission.apply(actor, id));
   }
 
   @Mutation(() => Operation, {
@@ -95,13 +101,13 @@ export class PlansResolver {
     @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
   ): Promise<Operation> {
     return operationObject(
-      await this.plans.drain(actor, name, false, undefined, allowUnprotected ?? undefined),
+      await this.drains.drain(actor, name, false, undefined, allowUnprotected ?? undefined),
     );
   }
 
   @Mutation(() => Operation, { description: 'Drains a node, and removes it permanently once it is empty' })
   async retireNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Operation> {
-    return operationObject(await this.plans.drain(actor, name, true));
+    return operationObject(await this.drains.drain(actor, name, true));
   }
 
   @Mutation(() => Node, {
@@ -109,7 +115,7 @@ export class PlansResolver {
     description: 'Uncordons a node at once; slices that left it stay where they are',
   })
   async restoreNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Node | null> {
-    await this.plans.open(actor, name);
+    await this.drains.open(actor, name);
     return this.reads.node(actor, name);
   }
 
@@ -122,7 +128,7 @@ export class PlansResolver {
     @Args('mode', { defaultValue: 'return' }) mode: string,
   ): Promise<Operation> {
     const known = RESTORE_MODES.find((candidate) => candidate === mode);
-    if (known) return operationObject(await this.plans.restore(actor, name, known));
+    if (known) return operationObject(await this.drains.restore(actor, name, known));
     throw new DrvsError('InvalidInput', msg`there is no restore mode ${mode}`, {
       field: 'mode',
       hint: msg`One of ${RESTORE_MODES.join(', ')}.`,

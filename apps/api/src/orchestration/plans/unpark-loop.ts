@@ -6,7 +6,7 @@ import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
-import { PlansService } from './plans.service.js';
+import { DrainsService } from './drains.service.js';
 
 const POLL_INTERVAL_MS = 5_000;
 const MAX_BACKOFF_MS = 600_000;
@@ -24,7 +24,7 @@ export class UnparkLoop extends RecurringService {
   constructor(
     private readonly database: Database,
     private readonly session: LedgerSession,
-    private readonly plans: PlansService,
+    private readonly drains: DrainsService,
   ) {
     super();
   }
@@ -57,7 +57,7 @@ export class UnparkLoop extends RecurringService {
       // A restore that is under way gets one round for it.
       if (!known) continue;
       try {
-        await this.session.alone('unpark', () => this.plans.unpark(PLANNER, { id, name }), signal);
+        await this.session.alone('unpark', () => this.drains.unpark(PLANNER, { id, name }), signal);
       } catch (error) {
         const { code, message } = DrvsError.from(error);
         if (code !== 'OperationUnderWay') this.#logger.warn(`unparking the slices of ${name}: ${message}`);

@@ -14,6 +14,8 @@ import { byReference } from '../../platform/http/reference.js';
 import { type DueTimes, decide, dueTimes } from '../../platform/jobs/due-times.js';
 import { MaintenanceRequest } from '../maintenance/maintenance-request.js';
 import { NodeMaintenance } from '../maintenance/node-maintenance.service.js';
+import { DrainsService } from '../plans/drains.service.js';
+import { PlanAdmission } from '../plans/plan-admission.js';
 import { PlanRequest } from '../plans/plan-request.js';
 import { PlansService } from '../plans/plans.service.js';
 import { noteMaintenanceTimes } from './maintenance-times.js';
@@ -54,6 +56,8 @@ export class SchedulesService {
   constructor(
     private readonly database: Database,
     private readonly plans: PlansService,
+    private readonly drains: DrainsService,
+    private readonly admission: PlanAdmission,
     private readonly maintenance: NodeMaintenance,
     private readonly audit: AuditService,
   ) {}
@@ -221,7 +225,7 @@ export class SchedulesService {
       if (request.kind === 'drain') {
         const { node, remove, withinSeconds: drainWithinSeconds, atLimit, suspend } = request;
         const operation = await (drainWithinSeconds === undefined && atLimit !== 'save' && !suspend
-          ? this.plans.drain(actor, node, remove)
+          ? this.drains.drain(actor, node, remove)
           : this.maintenance.begin(
               actor,
               MaintenanceRequest.parse({
@@ -238,7 +242,7 @@ export class SchedulesService {
       if (plan.steps.length === 0) {
         return { outcome: 'nothing-to-do', detail: `${request.kind}: nothing to do`, operationId: null };
       }
-      const operation = await this.plans.apply(actor, plan.id);
+      const operation = await this.admission.apply(actor, plan.id);
       const steps = `${plan.steps.length} step${plan.steps.length === 1 ? '' : 's'}`;
       return {
         outcome: 'started',
