@@ -559,6 +559,19 @@ describe('on a full cluster', () => {
   );
 
   test(
+    'a DRVM that is larger than a node has even slices, and leaves room for a small neighbour',
+    async () => {
+      await nodes('n1', 'n2');
+      await create({ name: 'small', nodes: ['n1'], cpu: 0.8, memoryMiB: 384 });
+      await create({ cpu: 5.6, memoryMiB: 2048 });
+      expect((await lab()).nodes).toMatchObject(Array(2).fill({ cpu: 2.8, memoryMiB: 1024 }));
+      await succeeds(rest('POST', 'nodes/n1/drain'));
+      expect(await placesOf('small')).toEqual(['n2*']);
+    },
+    TEST_MS,
+  );
+
+  test(
     'a node with a parked slice can be lost for good',
     async () => {
       const [id, first, second] = await fill();

@@ -7,6 +7,8 @@ export interface PlacementRequest {
   replicas?: number;
   /** One slice runs a guest, and the others only lend it memory. */
   hasLenders?: boolean;
+  /** Each slice must be able to run the others' jobs during a drain, so `pack` chooses only the nodes, and not the sizes. */
+  hasEvenSlices?: boolean;
   total: ResourceAmounts;
   /** How many nodes, or which ones by name; null leaves the number to the policy. */
   nodes: number | readonly string[] | null;

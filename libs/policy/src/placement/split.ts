@@ -51,8 +51,10 @@ function openPlaces(parts: readonly number[], free: readonly number[]): number[]
 }
 
 /** Whether a class fills one node after another. Any slice of a replicated DRVM may have to hold all its files. */
-export const isPackedClass = ({ policy, replicas = 1 }: PlacementRequest, name: ResourceClass): boolean =>
-  policy === 'pack' && (name !== 'diskGiB' || replicas === 1);
+export const isPackedClass = (
+  { policy, replicas = 1, hasEvenSlices }: PlacementRequest,
+  name: ResourceClass,
+): boolean => policy === 'pack' && !hasEvenSlices && (name !== 'diskGiB' || replicas === 1);
 
 /** A slice's part of the ceiling, as its part of what is guaranteed. */
 export function ceilingOf(

@@ -122,6 +122,7 @@ export function placementRequestOf(input: SettledDrvm, affinities = NO_AFFINITIE
     ...placementRules(input, total, affinities),
     host: hostNeedsOf(input.dvos),
     ...(vm?.guests === 1 && { hasLenders: true }),
+    ...(capabilitiesOf(input.dvos).slurmJobs && { hasEvenSlices: true }),
     total,
     nodes,
     replicas,
