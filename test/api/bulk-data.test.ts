@@ -42,7 +42,7 @@ const agent = new AgentCalls('id', 'node1', async (outer, request, { body }) => 
   if (!method.endsWith('.connect')) return serve('channel', method, params, body);
   if (node.refusal) throw node.refusal;
   expect(params.port).toBe(linkPort);
-  const methods = method === 'node.connect' ? AGENT_LINK_METHODS : node.linkMethods;
+  const methods = method === 'node.connect' ? AGENT_LINK_METHODS : LINK_METHODS;
   const ticket = { ...params, port: network.address().port };
   return {
     result: await openDirectLink(HOST, ticket, methods, (name, sent, context) =>
@@ -58,7 +58,6 @@ beforeEach(async () => {
     routes: new Set(),
     cuts: [],
     sockets: [],
-    linkMethods: LINK_METHODS,
   };
   network = createServer((near) => {
     const far = connect(linkPort, HOST);
@@ -130,11 +129,6 @@ test('data takes the channel while another program has the port', async () => {
   await using other = createServer().listen(linkPort, HOST);
   await once(other, 'listening');
   expect(await routesOf('image')).toEqual(['channel']);
-});
-
-test('a container of 0.4.0 gets folders through the channel, and files on its link', async () => {
-  node.linkMethods = ['file.read', 'file.write'];
-  expect([await routesOf('folder'), await routesOf('upload')]).toEqual([['channel'], ['link']]);
 });
 
 test.each(['upload', 'download'])('%s: is completed when the link is cut', async (transfer) => {

@@ -1,4 +1,4 @@
-import { DrvsError, type ExitStatus, type RunView, withBody } from '@drvs/contracts';
+import { DrvsError, ExitStatus, type RunView, withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { runRepository } from '../../apps/api/src/drvms/runs/run.repository.js';
 import { RunRecorder } from '../../apps/api/src/drvms/runs/run-recorder.js';
@@ -293,9 +293,10 @@ test('PostgreSQL hides private runs from classmates and auditors, and all output
 
 test('tells the ends that failures cause from those that programs cause', () => {
   const { JUST_STARTING, DAMAGED, MISSING, FORMER_LIFE } = reasons;
+  const stateOf = (reason) => stateOfExit(ExitStatus.parse({ exitCode: 137, signal: 'SIGKILL', reason }));
   for (const reason of [JUST_STARTING, DAMAGED, MISSING.reason, FORMER_LIFE.reason])
-    expect(stateOfExit({ reason })).toBe('lost');
-  for (const reason of [null, 'out of memory', 'unreachable']) expect(stateOfExit({ reason })).toBe('exited');
+    expect(stateOf(reason)).toBe('lost');
+  for (const reason of [null, 'out of memory', 'unreachable']) expect(stateOf(reason)).toBe('exited');
 });
 
 test('shows a run as lost while its node is down, and corrects that when the node returns', async () => {

@@ -4,6 +4,7 @@ import { ArchiveMethods } from './backups.js';
 import { AllowedSources, CampusAddress } from './campus-address.js';
 import { LinkTicket } from './direct-link.js';
 import { DvosKind } from './dvos.js';
+import { ExitStatus } from './exit-status.js';
 import { FileTreeMethods, UploadTarget } from './file-tree.js';
 import { JobCounts, JobMethods } from './job-queue.js';
 import { LinuxSpec } from './linux.js';
@@ -376,15 +377,6 @@ export const ConsoleSize = z.object({ rows: TerminalSide, columns: TerminalSide 
 /** What a client of a console's WebSocket says first: `offset` of the byte to go on at, null for the present screen. */
 export const ConsoleFirst = ConsoleSize.extend({ offset: z.number().min(0).nullable().default(null) });
 export type ConsoleFirst = z.infer<typeof ConsoleFirst>;
-
-export const ExitStatus = z.object({
-  /** As the shell shows it: the program's code, or 128 + the signal's number. */
-  exitCode: z.int(),
-  signal: z.string().nullable(),
-  /** Why the DVOS ended it, where it did (a trap, no memory, its node lost). */
-  reason: z.string().nullable(),
-});
-export type ExitStatus = z.infer<typeof ExitStatus>;
 
 /** When the memory of a process travels: while it runs at the source, while it runs at the target, or while it stands still. */
 export const MigrationMode = z.enum(['pre-copy', 'post-copy', 'stop-and-copy']);

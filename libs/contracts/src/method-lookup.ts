@@ -1,7 +1,7 @@
 /** Reads what methods declare. Names may come from the network: an unknown method has no policy and no tag. */
 import { type AgentMethod, AgentMethods } from './agent-channel.js';
 import { type ContainerMethod, ContainerMethods } from './container-control.js';
-import { DrvsError } from './errors.js';
+import { unknownMethod } from './error-reasons.js';
 import { msg } from './localizable/index.js';
 import type { MethodContract, MethodPolicy, MethodTag } from './method-contract.js';
 
@@ -24,7 +24,7 @@ export const isContainerMethod = (name: string): name is ContainerMethod =>
 /** @throws DrvsError NotFound */
 export function policyOf(method: string): MethodPolicy {
   if (isContainerMethod(method)) return ContainerMethods[method].policy;
-  throw new DrvsError('NotFound', msg`a container has no method ${method}`);
+  throw unknownMethod(msg`a container has no method ${method}`);
 }
 
 export const hasTag = (method: string, tag: MethodTag): boolean =>

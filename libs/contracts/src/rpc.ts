@@ -1,3 +1,4 @@
+import { unknownMethod } from './error-reasons.js';
 import { DrvsError, type ErrorBody } from './errors.js';
 import { OUTCOME_UNKNOWN } from './idempotency.js';
 import { parseRequestId } from './request-id.js';
@@ -325,7 +326,7 @@ export class RpcPeer {
     const request: RequestUnderWay = { abort: new AbortController(), unacknowledged: 0, wake: null };
     try {
       const handler = this.#handlers.get(method);
-      if (!handler) throw new DrvsError('NotFound', `${this.name}: there is no call named ${method}`);
+      if (!handler) throw unknownMethod(`${this.name}: there is no call named ${method}`);
       if (this.#requests.size >= MAX_REQUESTS_UNDER_WAY) {
         throw new DrvsError('TooManyRequests', `more than ${MAX_REQUESTS_UNDER_WAY} requests are under way`);
       }

@@ -100,6 +100,6 @@ export {
   SyncStatus,
 } from './sync/sync-operation.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';
-export { createTransport, LEFT_DRVM } from './transport/tls-transport.js';
+export { createTransport } from './transport/tls-transport.js';
 export { TokenBucket } from './transport/token-bucket.js';
 export type { Transport, TransportEvents, TransportOptions } from './transport/transport.js';

@@ -80,9 +80,9 @@ const COLUMNS: Readonly<Record<string, (run: RunView) => string>> = {
   USER: ({ startedBy }) => startedBy,
   STARTED: ({ startedAt }) => formatInstant(startedAt),
   DURATION: ({ durationMs }) => (durationMs === null ? '-' : formatMs(durationMs)),
-  RESULT: ({ state, signal, exitCode, reason }) => {
+  RESULT: ({ state, signal, exitCode, cause }) => {
     if (state !== 'exited') return state;
-    return `${signal ?? `exit ${exitCode}`}${reason?.startsWith('out of memory') ? ' (out of memory)' : ''}`;
+    return `${signal ?? `exit ${exitCode}`}${cause === 'out-of-memory' ? ' (out of memory)' : ''}`;
   },
   OUTPUT: ({ outputBytes, lostBytes }) => formatBytes(outputBytes - lostBytes),
   COMMAND: ({ command }) => command,

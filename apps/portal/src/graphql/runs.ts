@@ -14,6 +14,7 @@ export const RunsQuery = graphql(`
         exitCode
         signal
         reason
+        cause
         outputBytes
         lostBytes
       }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { ExitCauseView } from '../exit-status.js';
 import { Timestamp } from './common.js';
 
 export const RunView = z
@@ -16,6 +17,7 @@ export const RunView = z
     exitCode: z.int().nullable(),
     signal: z.string().nullable(),
     reason: z.string().nullable().describe('Why the DVOS ended it'),
+    cause: ExitCauseView.nullable(),
     outputBytes: z.number().describe('All that it had written when its output was last saved'),
     keptBytes: z.int().describe('How much of the end of that is kept, counted up to 2 GiB'),
     lostBytes: z.number().describe('How much of its beginning is not kept'),

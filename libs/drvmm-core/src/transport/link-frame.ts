@@ -187,3 +187,6 @@ function frameBytes(buffer: Buffer, at: number): number {
   if (length > limit) throw new LinkGarbage(`${LinkKind[second & 15]} of ${length} bytes`);
   return LINK_HEADER_BYTES + length;
 }
+
+/** The body of the Goodbye to a peer that was taken out of the DRVM. It is part of the protocol, so do not reword it. */
+export const LEFT_DRVM = 'left the DRVM';

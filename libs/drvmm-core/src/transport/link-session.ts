@@ -1,6 +1,7 @@
 import { MAX_FRAME_BYTES } from '@drvs/contracts';
 import { Lane } from './lane.js';
 import {
+  LEFT_DRVM,
   LINK_HEADER_BYTES,
   LinkGarbage,
   LinkKind,
@@ -51,7 +52,8 @@ export interface LinkPort {
   up(incarnation: string, version: number): void;
   /** The peer has a new certificate, and wants a new connection: one that proves it. */
   renew(): void;
-  lost(reason: string): void;
+  /** `hasLeft`: one of the two was taken out of the DRVM. */
+  lost(reason: string, hasLeft: boolean): void;
   /** @returns whether the bytes may be used again */
   ipc(frame: Uint8Array): boolean;
   control(frame: Uint8Array): void;
@@ -380,7 +382,7 @@ export class LinkSession {
     }
     if (kind === LinkKind.Goodbye) {
       const reason = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8');
-      this.lose(`it said goodbye: ${reason}`);
+      this.lose(`it said goodbye: ${reason}`, reason === LEFT_DRVM);
       return;
     }
     // A session that ended while this very chunk was taken apart.
@@ -507,11 +509,11 @@ export class LinkSession {
   }
 
   /** Gives the session up; the next connection begins a new one. */
-  lose(reason: string): void {
+  lose(reason: string, hasLeft = false): void {
     this.#session = this.#options.newSessionId();
     const isConnected = this.#connection !== Connection.None;
     this.#connection = Connection.None;
-    this.#end(reason);
+    this.#end(reason, hasLeft);
     if (isConnected) this.#port.disconnect(reason);
   }
 
@@ -528,10 +530,10 @@ export class LinkSession {
       this.flush();
       this.#writeAlone(LinkKind.Goodbye, Buffer.from(reason).subarray(0, 1_024));
     }
-    this.lose(reason);
+    this.lose(reason, reason === LEFT_DRVM);
   }
 
-  #end(reason: string): void {
+  #end(reason: string, hasLeft = false): void {
     const wasUp = this.#isUp;
     this.#isUp = false;
     this.#peer = null;
@@ -541,7 +543,7 @@ export class LinkSession {
     this.#toSliceBytes = 0;
     this.#assembly = null;
     this.#isCongested = false;
-    if (wasUp) this.#port.lost(reason);
+    if (wasUp) this.#port.lost(reason, hasLeft);
   }
 }
 

@@ -11,6 +11,7 @@ import { performance } from 'node:perf_hooks';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { type ContainerPeer, containerName, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
 import { acceptsConnections } from './accepts-connections.js';
+import { LEFT_DRVM } from './link-frame.js';
 import { LinkSession } from './link-session.js';
 import { ReceiveBuffer } from './receive-buffer.js';
 import { type GateUser, type SendCounters, SendGate } from './send-gate.js';
@@ -38,9 +39,6 @@ const MAX_CONNECTIONS = 4_096;
 
 /** A connection whose certificates were replaced goes on for this long, if it is not replaced before. */
 export const ROTATION_GRACE_MS = 30_000;
-
-/** Said to a peer that was taken out of the DRVM. */
-export const LEFT_DRVM = 'left the DRVM';
 
 /** In Linux's abstract namespace: no file to clean up, and gone with its process. Anybody may take such a name; TLS says who did. */
 const unixSocketName = (drvmId: string, index: number, port: number): string =>
@@ -305,12 +303,12 @@ class TlsTransport implements Transport {
           this.events.peerUp(index, incarnation);
           if (peer.rpc !== null) this.events.control(index, peer.rpc);
         },
-        lost: (reason) => {
+        lost: (reason, hasLeft) => {
           const { pipe } = peer;
           peer.pipe = null;
           peer.rpc = null;
           pipe?.onClose?.(reason);
-          this.events.peerLost(index, reason);
+          this.events.peerLost(index, reason, hasLeft);
         },
       },
     });

@@ -35,8 +35,11 @@ export interface TransportEvents {
    */
   ipc(peer: number, frame: Uint8Array): boolean;
   peerUp(peer: number, incarnation: string): void;
-  /** The session with the peer is over; what was in progress is lost. Followed by peerUp when it comes (back). */
-  peerLost(peer: number, reason: string): void;
+  /**
+   * The session with the peer is over; what was in progress is lost. Followed by peerUp when it comes (back).
+   * @param hasLeft the peer or this container was taken out of the DRVM, so nothing has failed
+   */
+  peerLost(peer: number, reason: string, hasLeft: boolean): void;
   /** The control lane of a new session; comes right after peerUp. Register handlers at once. */
   control(peer: number, rpc: RpcPeer): void;
   /** The peer takes frames again, after sendIpc returned false. */

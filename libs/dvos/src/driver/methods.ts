@@ -17,6 +17,7 @@ import {
   type RpcContext,
   type RpcPeer,
   requireFeature,
+  unknownMethod,
   type WithBody,
   withBody,
 } from '@drvs/contracts';
@@ -93,8 +94,7 @@ export function serveForwarded(
 
 /** @throws DrvsError InvalidInput */
 export function parseParameters<M extends ContainerMethod>(method: M, params: unknown): Params<M> {
-  if (!isContainerMethod(method))
-    throw new DrvsError('NotFound', msg`a container has no method ${String(method)}`);
+  if (!isContainerMethod(method)) throw unknownMethod(msg`a container has no method ${String(method)}`);
   const parsed = (ContainerMethods[method].params as z.ZodType).safeParse(params ?? {});
   const asker = askerOf(params);
   if (parsed.success) return (asker ? { ...(parsed.data as object), asker } : parsed.data) as Params<M>;

@@ -1,3 +1,4 @@
+import { type FailureCause } from '@drvs/contracts';
 import { z } from 'zod';
 import { exitCodeOfSignal, signalByNumber } from './signals.js';
 
@@ -8,7 +9,21 @@ export interface Ending {
   readonly signal: string | null;
   /** Why, in words, where the DVOS ended it. */
   readonly reason: string | null;
+  /** The `ExitCause` of that reason, if it has one. */
+  readonly cause?: string;
 }
+
+/** Why the DVOS ends a process: words alone, or with the code by which programs decide. */
+export type EndReason = string | { readonly reason: string; readonly cause?: string };
+
+export const reasonFields = (why: EndReason): Exclude<EndReason, string> =>
+  typeof why === 'string' ? { reason: why } : why;
+
+/** A failure of the DRVM. Its words begin with those of its cause, as in `node lost: n1 is not responding`. */
+export const failedBy = (cause: FailureCause, detail: string): EndReason => ({
+  cause,
+  reason: `${cause.replace('-', ' ')}: ${detail}`,
+});
 
 /** An Ending that another container reports. */
 export const EndingShape = z.object({
@@ -21,11 +36,11 @@ export function endingOfExit(code: number): Ending {
   return { exitCode: code & 0xff, signal: null, reason: null };
 }
 
-export function endingOfSignal(number: number, reason: string | null = null): Ending {
+export function endingOfSignal(number: number, why: EndReason | null = null): Ending {
   return {
     exitCode: exitCodeOfSignal(number),
     signal: signalByNumber(number)?.name ?? `SIG${number}`,
-    reason,
+    ...(why === null ? { reason: null } : reasonFields(why)),
   };
 }
 

@@ -6,7 +6,6 @@ import {
   msg,
   type RpcContext,
 } from '@drvs/contracts';
-import { LEFT_DRVM } from '@drvs/drvmm-core';
 import {
   type ContainerOptions,
   type ContainerStatus,
@@ -123,7 +122,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
         return false;
       },
       peerUp: (index) => this.#peerUp(index),
-      peerLost: (index, reason) => this.#peerLost(index, reason),
+      peerLost: (index, reason, hasLeft) => this.#peerLost(index, reason, hasLeft),
       control: (index, rpc) => {
         this.peers.serve(index, rpc);
         serveForwarded(rpc, (method, params, context) => this.#requests.serve(method, params, context));
@@ -229,14 +228,11 @@ export class Supervisor<P extends Primary> implements DvosContainer {
     if (this.role.primary) this.#emit({ kind: 'peer.back', pid: null, node, text: `${node} is reachable` });
   }
 
-  #peerLost(index: number, reason: string): void {
+  #peerLost(index: number, reason: string, hasLeft: boolean): void {
     this.#kind.peerLost?.(index);
     const { primary, place } = this.role;
     const node = this.peers.nameOf(index);
-    const isExpected =
-      this.#state === 'stopping' ||
-      reason.endsWith(LEFT_DRVM) ||
-      primary?.system.parts.nodes.isStopping(index);
+    const isExpected = this.#state === 'stopping' || hasLeft || primary?.system.parts.nodes.isStopping(index);
     if (!isExpected && (primary || index === place.index))
       this.#emit({ kind: 'peer.lost', pid: null, node, text: `${node} is lost: ${reason}` });
     if (index === place.index) this.slice.relay.reset();

@@ -20,6 +20,8 @@ export const StoredRun = z.object({
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
   reason: z.string().nullable(),
+  /** Absent in earlier backups. */
+  cause: z.string().nullish(),
   /** All that it printed. `N.txt` is the end of that. */
   outputBytes: z.int(),
   /** That end was in the storage pool, and not only in the database. */

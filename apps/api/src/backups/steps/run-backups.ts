@@ -1,7 +1,12 @@
-import { capabilitiesOf, DrvsError, RUN_TAIL_BYTES } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  causeOfStoredReason,
+  isUnknownMethod,
+  isUnknownProcess,
+  RUN_TAIL_BYTES,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { runRepository } from '../../drvms/runs/run.repository.js';
-import { isUnknownProcess } from '../../drvms/runs/run-state.js';
 import type { Run } from '../../gen/client.js';
 import { Database } from '../../platform/database/database.js';
 import type { Restic } from '../repository/restic.js';
@@ -40,7 +45,12 @@ export class RunBackups {
       const options = { signal, timeoutMs: CALL_TIMEOUT_MS, body };
       if (isInPool) await agent.callContainer(drvmId, 'process.importOutput', params, options);
       if (!isLastPiece(piece)) return;
-      const row = { ...run, drvmId, storedBytes: isInPool ? size : 0 };
+      const row = {
+        ...run,
+        cause: run.cause ?? causeOfStoredReason(run.reason),
+        drvmId,
+        storedBytes: isInPool ? size : 0,
+      };
       await this.database.system((tx) => runRepository.restore(tx, row, isInPool ? Buffer.alloc(0) : body));
     });
   }
@@ -83,8 +93,8 @@ async function fromPool(primary: Primary, run: Run): Promise<RunWithOutput | und
       [size, end] = [size + bytes.length, offset + bytes.length];
   } catch (error) {
     // A primary of 0.5.0 lacks the method, and keeps no output whole.
-    const isOld = run.storedBytes === 0n && DrvsError.from(error).code === 'NotFound';
-    if (isOld || isUnknownProcess(error, run.pid)) return undefined;
+    const isOld = run.storedBytes === 0n && isUnknownMethod(error);
+    if (isOld || isUnknownProcess(error)) return undefined;
     throw error;
   }
   if (size === 0 || size < run.keptBytes) return undefined;

@@ -8,10 +8,12 @@ import {
   describeCall,
   HEARTBEAT_MS,
   hasTag,
+  isUnknownMethod,
   msg,
   type RpcCallOptions,
   RpcPeer,
   type RpcReply,
+  UNKNOWN_METHOD,
 } from '@drvs/contracts';
 import { Logger } from '@nestjs/common';
 import type { z } from 'zod';
@@ -117,10 +119,11 @@ export class AgentLink extends AgentCalls {
 /** An agent or container of the previous release rejects what it does not know in words that say nothing to a user. */
 function explainUnknownCall(error: unknown, method: AgentMethod, node: string): unknown {
   if (!(error instanceof DrvsError)) return error;
-  const { code, field, message } = error;
-  const isUnknown = code === 'NotFound' && /there is no call named|a container has no method/.test(message);
+  const { code, field } = error;
+  const isUnknown = isUnknownMethod(error);
+  // An agent checks the name of a container's method as a parameter.
   const isUnknownToAgent =
-    method === 'container.call' ? field === 'method' && message.startsWith('container.call:') : isUnknown;
+    method === 'container.call' ? code === 'InvalidInput' && field === 'method' : isUnknown;
   if (isUnknownToAgent) {
     // Callers that can do without a call of the agent itself recognize NotFound.
     return new DrvsError(
@@ -128,6 +131,7 @@ function explainUnknownCall(error: unknown, method: AgentMethod, node: string): 
       msg`the agent of ${node} is too old for this`,
       {
         hint: 'Finish the upgrade: drvs upgrade',
+        details: UNKNOWN_METHOD,
         cause: error,
       },
     );
@@ -135,6 +139,7 @@ function explainUnknownCall(error: unknown, method: AgentMethod, node: string): 
   if (!isUnknown) return error;
   return new DrvsError('StateConflict', 'the DRVM still runs an older version of DRVS', {
     hint: 'Stop and start the DRVM, then try again.',
+    details: UNKNOWN_METHOD,
     cause: error,
   });
 }

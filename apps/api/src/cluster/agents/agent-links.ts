@@ -119,8 +119,9 @@ export class AgentLinks implements OnApplicationShutdown {
     return new AgentCalls(agent.nodeId, agent.nodeName, async (method, params, options) => {
       const call =
         method === 'container.call' ? (params as { method: string; params: unknown }) : { method, params };
-      const reply = served.includes(call.method) && (await link.tryCall(call.method, call.params, options));
-      return reply || agent.send(method, params, options);
+      return served.includes(call.method) && !link.peer.isClosed
+        ? link.call(call.method, call.params, options)
+        : agent.send(method, params, options);
     });
   }
 

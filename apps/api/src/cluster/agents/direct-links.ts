@@ -26,8 +26,6 @@ const MAX_CONNECTIONS = 4_096;
 export type Invite = (ticket: LinkTicket) => Promise<unknown>;
 
 export class DirectLink {
-  /** The methods that a node of an earlier release has refused on this link. */
-  readonly #unserved = new Set<string>();
   #calls = 0;
   #usedAtMs = performance.now();
 
@@ -37,16 +35,6 @@ export class DirectLink {
       peer.call(LINK_PING, {}, { timeoutMs: LINK_SILENCE_MS }).catch(() => peer.close('it does not respond'));
     }, LINK_PING_EVERY_MS).unref();
     peer.onClosed(() => clearInterval(timer));
-  }
-
-  /** @returns undefined if the call has had no effect, and must go through the agent */
-  async tryCall(method: string, params: unknown, options: RpcCallOptions): Promise<RpcReply | undefined> {
-    if (this.peer.isClosed || this.#unserved.has(method)) return undefined;
-    return this.call(method, params, options).catch((error: Error) => {
-      if (!error.message.endsWith(`there is no call named ${method}`)) throw error;
-      this.#unserved.add(method);
-      return undefined;
-    });
   }
 
   async call(method: string, params: unknown, options: RpcCallOptions): Promise<RpcReply> {

@@ -8,6 +8,7 @@ import {
   type ContainerEvent,
   capabilitiesOf,
   DrvsError,
+  isUnknownProcess,
   type RpcCallOptions,
   RUN_TAIL_BYTES,
   type StartProcess,
@@ -24,7 +25,7 @@ import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { type MoreOutput, runRepository } from './run.repository.js';
-import { isPrimaryLost, isUnknownProcess, stateOfExit } from './run-state.js';
+import { isPrimaryLost, stateOfExit } from './run-state.js';
 
 const ROUND_EVERY_MS = 5_000;
 const RUNS_PER_ROUND = 200;
@@ -190,7 +191,7 @@ export class RunRecorder extends RecurringService {
     try {
       return (await this.links.callContainer(node, drvm.id, 'process.output', request, options)).result;
     } catch (error) {
-      if (isUnknownProcess(error, pid)) return null;
+      if (isUnknownProcess(error)) return null;
       throw error;
     }
   }

@@ -1,7 +1,7 @@
 import {
   capabilitiesOf,
-  DrvsError,
   type ExitStatus,
+  isFailureCause,
   NODE_DOWN_AFTER_MS,
   type RunView,
 } from '@drvs/contracts';
@@ -10,19 +10,9 @@ import type { DrvmRow } from '../state/drvm-view.js';
 
 const MAX_GRAPHQL_INT = 2 ** 31 - 1;
 
-/** How the kinds of DVOS word an end that a failure has caused. */
-const FAILURE =
-  /^(node lost|migration failed|checkpoint failed|suspension failed)|home (container|of the DRVM)|server of the DRVM/;
-
-export function stateOfExit({ reason }: Pick<ExitStatus, 'reason'>): RunView['state'] {
-  if (reason === 'the DRVM was stopped') return 'stopped';
-  return FAILURE.test(reason ?? '') ? 'lost' : 'exited';
-}
-
-/** An agent that lacks the container also responds with NotFound. */
-export function isUnknownProcess(error: unknown, pid: number): boolean {
-  const { code, message } = DrvsError.from(error);
-  return code === 'NotFound' && message.includes(`no process ${pid}`);
+export function stateOfExit({ cause }: Pick<ExitStatus, 'cause'>): RunView['state'] {
+  if (cause === 'drvm-stopped') return 'stopped';
+  return isFailureCause(cause) ? 'lost' : 'exited';
 }
 
 /** No container is left that could report on its programs. This may pass: the node may only be cut off. */
@@ -41,7 +31,7 @@ function shownState({ state }: Run, drvm: DrvmRow): RunView['state'] {
 }
 
 export function runViewOf(run: Run, drvm: DrvmRow): RunView {
-  const { number, pid, command, startedBy, startedAt, exitCode, signal, reason } = run;
+  const { number, pid, command, startedBy, startedAt, exitCode, signal, reason, cause } = run;
   const outputBytes = Number(run.outputBytes);
   const keptBytes = Math.max(run.keptBytes, Number(run.storedBytes));
   const state = shownState(run, drvm);
@@ -51,7 +41,7 @@ export function runViewOf(run: Run, drvm: DrvmRow): RunView {
     ...{ number, pid, command, startedBy, startedAt: startedAt.toISOString(), state },
     endedAt: endedAt?.toISOString() ?? null,
     durationMs: until && Math.max(0, until.getTime() - startedAt.getTime()),
-    ...{ exitCode, signal, reason, outputBytes },
+    ...{ exitCode, signal, reason, cause, outputBytes },
     keptBytes: Math.min(keptBytes, MAX_GRAPHQL_INT),
     lostBytes: outputBytes - keptBytes,
   };

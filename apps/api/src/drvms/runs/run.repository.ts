@@ -114,7 +114,7 @@ export const runRepository = {
   async finish(tx: Transaction, run: Run, state: RunView['state'], exit: ExitStatus): Promise<void> {
     await tx.$executeRaw`
       UPDATE run SET state = CASE state WHEN 'stopped' THEN state ELSE ${state} END, check_at = NULL,
-        exit_code = ${exit.exitCode}, signal = ${exit.signal}, reason = ${exit.reason}
+        exit_code = ${exit.exitCode}, signal = ${exit.signal}, reason = ${exit.reason}, cause = ${exit.cause ?? null}
       WHERE drvm_id = ${run.drvmId}::uuid AND number = ${run.number} AND check_at IS NOT NULL`;
   },
 

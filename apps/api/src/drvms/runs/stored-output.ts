@@ -1,11 +1,10 @@
-import { ContainerMethods, DrvsError, msg } from '@drvs/contracts';
+import { ContainerMethods, DrvsError, isUnknownProcess, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
 import { type DrvmRow, isUp } from '../state/drvm-view.js';
 import { PoolFiles } from '../state/pool-files.js';
 import { primarySliceOf } from '../state/primary-slice.js';
-import { isUnknownProcess } from './run-state.js';
 
 const READ = 'process.readOutput';
 
@@ -25,7 +24,7 @@ export class StoredOutput {
   /** The first piece is read at once, so that a failure comes before the response. @returns null if the pool has none */
   async open(drvm: DrvmRow, run: Run, offset: number): Promise<AsyncIterable<Uint8Array> | null> {
     const first = await this.#read(drvm, run.pid, offset).catch((error: unknown) => {
-      if (isUnknownProcess(error, run.pid)) return null;
+      if (isUnknownProcess(error)) return null;
       throw error;
     });
     return first?.bytes.length ? this.#piecesFrom(first, drvm, run) : null;

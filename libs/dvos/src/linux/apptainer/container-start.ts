@@ -1,6 +1,6 @@
 /** Has the agent of a task's node prepare a container in that task. */
 
-import { type ContainerBind, type ContainerImage, DrvsError, msg } from '@drvs/contracts';
+import { type ContainerBind, type ContainerImage, DrvsError, isUnknownMethod, msg } from '@drvs/contracts';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { callPeer, NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
@@ -33,7 +33,7 @@ export async function startContainer(
     // The command asks again, wherever its task is then.
     if (caller.index !== index || caller.state !== 'running' || record.queued || record.suspended)
       throw new DrvsError('OperationUnderWay', 'the task is moving');
-    if (!DrvsError.from(error).message.includes('there is no call named')) throw error;
+    if (!isUnknownMethod(error)) throw error;
     throw new DrvsError('StateConflict', msg`the agent of ${record.node} is too old for this`, {
       hint: 'Finish the upgrade: drvs upgrade',
     });

@@ -5,13 +5,7 @@ import { DrvsError, msg, type SavedJob } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import {
-  CHECKPOINT_FAILED,
-  type CheckpointIds,
-  reconcileSaved,
-  type SaveDeps,
-  saveTasks,
-} from '../migration/saved-tasks.js';
+import { type CheckpointIds, reconcileSaved, type SaveDeps, saveTasks } from '../migration/saved-tasks.js';
 import type { Turns } from '../migration/turns.js';
 import type { JobDeps } from './job-deps.js';
 import { charge, type EndDeps } from './job-end.js';
@@ -218,9 +212,8 @@ export function queueSaved(deps: EndDeps, job: Job): void {
 
 /** A job that a save or a resume has lost starts again only when its owner releases it. A preemptible one expects to be requeued. */
 export function holdIfLost({ jobs }: JobDeps, job: Job, tasks: readonly Task[]): boolean {
-  const reason = tasks
-    .map(({ record }) => record.ending?.reason)
-    .find((text) => text?.startsWith(CHECKPOINT_FAILED));
+  const reason = tasks.find(({ record }) => record.ending?.cause === 'checkpoint-failed')?.record.ending
+    ?.reason;
   if (!reason) return false;
   if (!jobs.table.submissionOf(job).isPreemptible) holdForOwner(job, reason);
   jobs.table.saveLater(job);

@@ -1,11 +1,12 @@
 /** `run --checkpoint-every` at the primary: saves tasks to the pool, and resumes them once recovery.ts knows the old copy is gone. */
 import { DrvsError } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
-import { endingOfSignal } from '../../processes/ending.js';
+import { endingOfSignal, failedBy } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { leastLoaded, type NodeLoad } from '../../supervisor/primary/placement.js';
 import type { Task } from '../../supervisor/primary/task.js';
+import { lossOf } from '../../supervisor/state/task-record.js';
 import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
 import type { Freeze } from './freeze.js';
 import { Restoration } from './restoration.js';
@@ -176,7 +177,7 @@ export class Checkpoints {
       await attempt.connect();
     } catch (error) {
       if (!attempt.isObsolete)
-        this.deps.tasks.lose(task, `checkpoint failed: ${DrvsError.from(error).message}`);
+        this.deps.tasks.lose(task, failedBy('checkpoint-failed', DrvsError.from(error).message));
       throw error;
     }
     if (failure !== undefined) throw failure;
@@ -277,7 +278,7 @@ export class Checkpoints {
       return;
     }
     const { record, command } = task;
-    const [lost, schedule] = [record.lost!, this.#scheduleOf(task)];
+    const [lost, schedule] = [lossOf(record), this.#scheduleOf(task)];
     this.#reportOnce(task, `${command} cannot resume on ${record.node}: ${error.message}`);
     if (wasTried) schedule.failedRestores++;
     else schedule.refusals.set(task.index, Date.now() + RETRY_MS);
@@ -285,7 +286,7 @@ export class Checkpoints {
       record.checkpoints!.last = undefined;
       this.#hasGarbage = true;
     }
-    const reason = `${lost}, and it could not be resumed: ${error.message}`;
+    const reason = lossOf(record, `, and it could not be resumed: ${error.message}`);
     if (task.isRecoverable) this.deps.tasks.lose(task, lost);
     else this.deps.tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
   }
@@ -300,7 +301,7 @@ export class Checkpoints {
       `\`${kill} CONT\` resumes it from ${at.toISOString()}, and \`${kill}\` ends it.`;
     record.checkpoints!.held = reason;
     task.log.append('stderr', Buffer.from(`drvs: ${text}\n`));
-    tasks.lose(task, record.lost!);
+    tasks.lose(task, lossOf(record));
     announce('process.migration-failed', task, text);
   }
 }

@@ -9,6 +9,7 @@ import {
   type TaskProfile,
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
+import { failedBy } from '../../processes/ending.js';
 import { askIdleLoginToLeave } from '../../supervisor/interactive/logins.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
@@ -289,7 +290,7 @@ export class Migrations {
         outcome.kind === 'lost' && outcome.on === 'source'
           ? `${DrvsError.from(outcome.cause).message}; then `
           : '';
-      tasks.lose(task, `migration failed: ${cause}on ${record.node}, ${error.message}`);
+      tasks.lose(task, failedBy('migration-failed', `${cause}on ${record.node}, ${error.message}`));
     }
     if (attempt.isCutOff && task.state === 'running') {
       return new DrvsError(

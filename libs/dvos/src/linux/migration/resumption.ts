@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DrvsError } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { RESUME_RETRY_MS } from '../../driver/suspension.js';
+import { type EndReason, failedBy } from '../../processes/ending.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { AttemptDeps } from './attempt.js';
@@ -158,4 +159,5 @@ export class Resumption {
   }
 }
 
-const notResumed = (reason: string): string => `node lost: the DRVM could not be resumed: ${reason}`;
+const notResumed = (reason: string): EndReason =>
+  failedBy('node-lost', `the DRVM could not be resumed: ${reason}`);

@@ -1,7 +1,8 @@
 /** The steps that save several tasks together: all those of a DRVM (suspension.ts), or those of one job (saved-tasks.ts). */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type FailureCause } from '@drvs/contracts';
 import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { failedBy } from '../../processes/ending.js';
 import { askIdleLoginToLeave } from '../../supervisor/interactive/logins.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
@@ -78,11 +79,11 @@ async function dump(each: Work, limit: AbortSignal): Promise<void> {
   Object.assign(each, { bytes, holdsLocks });
 }
 
-/** Lets a task run on. @param lostBecause begins the task's reason if that fails */
+/** Lets a task run on. @param cause of the task's loss, if that fails */
 export async function revert(
   { tasks, table }: Parts<'tasks' | 'table'>,
   { task, attempt, isTouched, failure }: Work,
-  lostBecause: string,
+  cause: FailureCause,
 ): Promise<void> {
   if (failure && !attempt.isObsolete) task.record.pinned = pinnedBy(failure) ?? task.record.pinned;
   try {
@@ -97,7 +98,7 @@ export async function revert(
     tasks.finishMove(task);
     if (pinnedBy(failure)) void askIdleLoginToLeave(task);
   } catch (error) {
-    if (!attempt.isObsolete) tasks.lose(task, `${lostBecause}: ${DrvsError.from(error).message}`);
+    if (!attempt.isObsolete) tasks.lose(task, failedBy(cause, DrvsError.from(error).message));
   }
   await attempt.discard(task.index, false);
 }

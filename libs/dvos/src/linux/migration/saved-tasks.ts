@@ -9,6 +9,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { failedBy } from '../../processes/ending.js';
 import { requireCheckpointRoom } from '../../supervisor/files/pool-share.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
@@ -22,7 +23,6 @@ import { about, forEach } from './several-tasks.js';
 /** Between requests to an agent that is restarting. */
 const RETIRE_RETRY_MS = 500;
 /** Begins the reason of a task that a failed save or resume has lost. */
-export const CHECKPOINT_FAILED = 'checkpoint failed';
 
 export type SaveDeps = Parts<'table' | 'nodes' | 'files' | 'launcher'> &
   AttemptDeps & { freeze: Freeze; checkpoints: Checkpoints };
@@ -83,7 +83,7 @@ export async function saveTasks(deps: SaveDeps, tasks: readonly Task[], record: 
   try {
     await freezeAll(
       all,
-      { newAttempt, beforeDump, revert: (each) => revert(deps, each, CHECKPOINT_FAILED) },
+      { newAttempt, beforeDump, revert: (each) => revert(deps, each, 'checkpoint-failed') },
       deps.signal,
     );
     requireSavable();
@@ -95,7 +95,7 @@ export async function saveTasks(deps: SaveDeps, tasks: readonly Task[], record: 
     await commitAndRetire(deps, all, record);
   } catch (error) {
     await forEach(all, restoreIfRetired);
-    await forEach(all, (each) => revert(deps, each, CHECKPOINT_FAILED));
+    await forEach(all, (each) => revert(deps, each, 'checkpoint-failed'));
     throw error;
   }
   for (const task of tasks) {
@@ -121,7 +121,7 @@ async function commitAndRetire(deps: SaveDeps, all: readonly Work[], record: Sav
   await record.commit(undefined);
   for (const { task } of all.filter((each) => each.task.state !== 'ended')) {
     markAsMoving(task);
-    if (task.state === 'lost') deps.tasks.abort(task, `${CHECKPOINT_FAILED}: ${stale.failure!.message}`);
+    if (task.state === 'lost') deps.tasks.abort(task, failedBy('checkpoint-failed', stale.failure!.message));
   }
   throw about(stale.task, stale.failure);
 }
@@ -158,7 +158,7 @@ export async function resumeTasks(deps: SaveDeps, tasks: readonly Task[], record
     }
     await restoration.release({
       onRunning: (task) => deps.tasks.finishMove(task),
-      onFailure: (task, { message }) => deps.tasks.lose(task, `${CHECKPOINT_FAILED}: ${message}`),
+      onFailure: (task, { message }) => deps.tasks.lose(task, failedBy('checkpoint-failed', message)),
     });
   }, tasks[0]);
   deps.checkpoints.collectGarbage();

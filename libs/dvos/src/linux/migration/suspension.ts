@@ -32,6 +32,7 @@ import {
   suspendedError,
   suspendWithin,
 } from '../../driver/suspension.js';
+import { failedBy } from '../../processes/ending.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
@@ -243,7 +244,7 @@ export class Suspension {
     });
     const ending = rest.map(async (each) => {
       await within(THAW_WAIT_MS, this.#revert(each));
-      await tasks.giveUp(each.task, `suspension failed: ${each.failure!.message}`);
+      await tasks.giveUp(each.task, failedBy('suspension-failed', each.failure!.message));
     });
     await unlessAborted(Promise.all(ending), signal);
     return unsaved;
@@ -266,7 +267,7 @@ export class Suspension {
   }
 
   #revert(each: Work): Promise<void> {
-    return revert(this.deps, each, 'suspension failed');
+    return revert(this.deps, each, 'suspension-failed');
   }
 
   // ── resuming

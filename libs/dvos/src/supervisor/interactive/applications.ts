@@ -25,7 +25,7 @@ const KEEP_FAILURE_MS = 30_000;
 /** The end of a job stays known for this long, or the next poll of a second tab would submit it again. */
 const OTHER_TABS_MS = 1_500;
 const STOP_GRACE_MS = 10_000;
-const STOPPED = 'it was stopped';
+const STOPPED = { cause: 'application-stopped', reason: 'it was stopped' } as const;
 /** A shell's exit code for a command that it cannot find. */
 const COMMAND_NOT_FOUND = 127;
 
@@ -162,7 +162,7 @@ export class Applications {
 
   async #end(task: Task): Promise<void> {
     const { tasks, signal } = this.deps;
-    if (this.#jobOf(task)) this.deps.cancelJobOf!(task, STOPPED);
+    if (this.#jobOf(task)) this.deps.cancelJobOf!(task, STOPPED.reason);
     else tasks.terminate(task, STOPPED);
     await within(STOP_GRACE_MS, tasks.wait(task.pid, signal));
     tasks.abort(task, STOPPED);
@@ -183,8 +183,8 @@ export class Applications {
   requireNotKilled(name: string, user: string | undefined): void {
     const last = this.#lastOf(name, user);
     if (last?.record.ending) this.#requireNoEndedJob(last);
-    const reason = last?.record.ending?.reason;
-    if (!reason || reason === STOPPED) return;
+    const { reason, cause } = last?.record.ending ?? {};
+    if (!last || !reason || cause === STOPPED.cause) return;
     const memoryMiB = builtInApplication(name)?.memoryMiB;
     throw new DrvsError('NotFound', msg`${titleOf(last)} has ended: ${reason}`, {
       hint: memoryMiB

@@ -3,10 +3,12 @@
  * task's init, which keeps its output until that is stored. Whether a task still exists shows when its node joins (nodes.ts).
  */
 
+import { failedBy } from '../../processes/ending.js';
 import type { Parts } from './parts.js';
 import type { Task, TaskHandlers } from './task.js';
 
-const PRIMARY_LOST = 'node lost: the DRVM’s primary was restarted or replaced';
+const PRIMARY_GONE = 'the DRVM’s primary was restarted or replaced';
+const PRIMARY_LOST = failedBy('node-lost', PRIMARY_GONE);
 
 /** For a task without a session. */
 export function adopt(
@@ -64,7 +66,10 @@ export const joinHandlers = (
       const inputEnd = record.attached?.inputEnd;
       // An end of file would pass for complete input.
       if (inputEnd !== undefined && inputEnd > inputOffset)
-        return deps().tasks.lose(task, `${PRIMARY_LOST}, and some of the task’s input was lost with it`);
+        return deps().tasks.lose(
+          task,
+          failedBy('node-lost', `${PRIMARY_GONE}, and some of the task’s input was lost with it`),
+        );
       if (inputEnd !== undefined) session.endInput();
       if (streams.isInputStreamed) streams.inputOffset = inputOffset;
       changes.notify();

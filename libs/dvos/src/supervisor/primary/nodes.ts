@@ -4,6 +4,7 @@ import { DrvsError } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { redirectTargetOf } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { type EndReason, failedBy } from '../../processes/ending.js';
 import { callPeer, type SliceReport } from '../slice/protocol.js';
 import type { Basics } from './kind.js';
 import type { NodeLoad } from './placement.js';
@@ -31,7 +32,7 @@ interface NodesDeps
   > {
   readonly table: TaskTable;
   readonly memory: PrimaryMemory;
-  lose(task: Task, reason: string): void;
+  lose(task: Task, reason: EndReason): void;
   onAdmitted(): void;
 }
 
@@ -133,7 +134,7 @@ export class Nodes {
     member.report = withLentMemory(report);
     this.#routes.add(index);
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
-      lose(task, `node lost: the slice on ${places.nameOf(index)} has failed or was restarted`);
+      lose(task, failedBy('node-lost', `the slice on ${places.nameOf(index)} has failed or was restarted`));
     for (const task of moving.filter(({ state }) => state === 'running')) {
       task.record.target = undefined;
       table.saveLater(task);

@@ -4,8 +4,9 @@
  */
 import { DrvsError } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
-import { endingOfSignal } from '../../processes/ending.js';
+import { endingOfSignal, failedBy } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
+import { lossOf } from '../state/task-record.js';
 import type { Basics } from './kind.js';
 import type { Parts } from './parts.js';
 import { leastLoaded, type NodeLoad } from './placement.js';
@@ -27,7 +28,8 @@ export class Recovery {
   check(): void {
     const { table, tasks, places, acceptsWork } = this.deps;
     const fenced = table.alive().filter(({ state, index }) => state === 'running' && !places.has(index));
-    for (const task of fenced) tasks.lose(task, `node lost: ${task.record.node} was fenced or removed`);
+    for (const task of fenced)
+      tasks.lose(task, failedBy('node-lost', `${task.record.node} was fenced or removed`));
     if (!acceptsWork()) return;
     for (const task of table.alive()) {
       if (task.state !== 'lost' || task.record.queued || task.isPostponed || this.#confirming.has(task))
@@ -71,6 +73,7 @@ export class Recovery {
   async #restart(task: Task, node: NodeLoad): Promise<void> {
     const { launcher, tasks } = this.deps;
     const { record, command } = task;
+    const before = { ...record };
     const lost = record.lost!;
     Object.assign(record, { lost: undefined, hasMemoryKills: undefined });
     task.startAgainOn(node);
@@ -83,7 +86,7 @@ export class Recovery {
       });
     } catch (error) {
       const isLostAgain = task.session !== session || record.lost !== undefined;
-      const reason = `${lost}, and it could not be restarted: ${DrvsError.from(error).message}`;
+      const reason = lossOf(before, `, and it could not be restarted: ${DrvsError.from(error).message}`);
       if (!isLostAgain) tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
     }
   }

@@ -5,6 +5,7 @@ import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethods } from '../../driver/methods.js';
 import type { ConsoleManager } from '../../processes/consoles.js';
+import { type EndReason, failedBy } from '../../processes/ending.js';
 import { serveGuestRequest } from '../guest-commands.js';
 import { Interactive } from '../interactive/interactive.js';
 import { StreamTable } from '../interactive/stream-table.js';
@@ -54,7 +55,7 @@ export class TaskSystem {
     const recover = (): void => this.recovery.check();
     const table = new TaskTable(stateFolder, (task) => this.#handlersOf(task), handover);
     const links = new Links(kind.places, table);
-    const lose = (task: Task, reason: string): void => tasks.lose(task, reason);
+    const lose = (task: Task, reason: EndReason): void => tasks.lose(task, reason);
     const connections = new StreamTable(table.alive());
     const memory = new PrimaryMemory({ ...basics, table, connections });
     const nodes = new Nodes({ ...basics, table, memory, lose, onAdmitted: recover });
@@ -95,7 +96,7 @@ export class TaskSystem {
   /** Its running tasks may live on, so they are kept until it joins again or is fenced. */
   nodeLost(index: number): void {
     const { table, places, nodes, tasks } = this.parts;
-    const reason = `node lost: ${places.nameOf(index)} is not responding`;
+    const reason = failedBy('node-lost', `${places.nameOf(index)} is not responding`);
     const hasStopped = nodes.isStopping(index);
     nodes.left(index);
     for (const task of table.alive().filter((each) => each.index === index)) {

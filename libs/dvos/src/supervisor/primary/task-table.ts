@@ -1,6 +1,6 @@
 /** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, MAX_TASKS, msg, RUN_TAIL_BYTES } from '@drvs/contracts';
+import { DrvsError, MAX_TASKS, msg, RUN_TAIL_BYTES, unknownProcess } from '@drvs/contracts';
 import { z } from 'zod';
 import { type Claim, surplusOf } from '../../driver/fair-share.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -176,9 +176,10 @@ export class TaskTable {
   known(pid: number): Task {
     const task = this.find(pid);
     if (task !== undefined) return task;
-    throw new DrvsError('NotFound', msg`the DRVM has no process ${pid}`, {
-      hint: msg`\`drvs ps\` lists the running tasks; the last ${MAX_ENDED_TASKS} that ended are kept.`,
-    });
+    throw unknownProcess(
+      pid,
+      msg`\`drvs ps\` lists the running tasks; the last ${MAX_ENDED_TASKS} that ended are kept.`,
+    );
   }
 
   /** @throws DrvsError InsufficientResources */

@@ -8,6 +8,7 @@ import {
 } from '@drvs/contracts';
 import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
+import { type EndReason } from '../../processes/ending.js';
 import type { OutputLog } from '../../processes/output-log.js';
 import type { StreamName } from '../../processes/segments.js';
 import type { Command } from '../init/command.js';
@@ -118,7 +119,7 @@ export class Task {
   /** It was sent a signal that may end it. */
   isSignalled = false;
   /** Why the DRVM is ending it, if a failure is the cause. */
-  givenUpBecause: string | undefined;
+  givenUpBecause: EndReason | undefined;
   /** After its end: resolves when its container is removed, and its last usage is known. */
   removed: Promise<void> = Promise.resolve();
   /** Why its program could not be executed, or 0; null until the init has tried. */

@@ -5,10 +5,16 @@
  *         ▲          │
  *         └─ lost ◀──┴──▶ ended
  */
-import { DrvsError, type ExitStatus, msg } from '@drvs/contracts';
+import { DrvsError, type ExitCause, type ExitStatus, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import { type Ending, endingOfSignal } from '../../processes/ending.js';
+import {
+  type Ending,
+  type EndReason,
+  endingOfSignal,
+  failedBy,
+  reasonFields,
+} from '../../processes/ending.js';
 import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../processes/signals.js';
 import type { Basics } from './kind.js';
 import type { Links } from './links.js';
@@ -27,10 +33,8 @@ const OVER_RESERVATION = 'out of memory: it reached the limit that it had asked 
 const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;
 /** After SIGTERM, for a task that is given up. */
 const GIVE_UP_GRACE_MS = 5_000;
-/** Begins the reason of every task that a failure of the DRVM has ended. */
-const NODE_LOST = 'node lost';
 const RECLAIMED = 'its borrowed memory was taken back';
-export const DRVM_STOPPED = 'the DRVM was stopped';
+export const DRVM_STOPPED: EndReason = { cause: 'drvm-stopped', reason: 'the DRVM was stopped' };
 
 interface TasksDeps extends Basics<'places' | 'signal' | 'track' | 'announce' | 'uploads' | 'onEnd'> {
   readonly table: TaskTable;
@@ -68,7 +72,7 @@ export class Tasks {
   }
 
   /** Asks a task to end for good. */
-  terminate(task: Task, reason = DRVM_STOPPED): void {
+  terminate(task: Task, reason: EndReason = DRVM_STOPPED): void {
     if (task.isTerminating || task.record.suspended || task.record.queued?.checkpoint) return;
     task.isTerminating = true;
     task.record.isInterrupted = true;
@@ -106,7 +110,7 @@ export class Tasks {
     const { record, command } = task;
     if (record.hasMemoryKills) return;
     record.hasMemoryKills = true;
-    if (record.ending?.reason === null) record.ending = { ...record.ending, reason: memoryKillOf(task) };
+    if (record.ending?.reason === null) record.ending = { ...record.ending, ...memoryKillOf(task) };
     this.deps.table.saveLater(task);
     const text = `${command}: a process was killed because ${record.reservation ? 'its job' : record.node} ran out of memory`;
     this.deps.announce('process.limited', task, text);
@@ -120,7 +124,7 @@ export class Tasks {
   }
 
   /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs on a node that responds. */
-  async giveUp(task: Task, reason: string): Promise<void> {
+  async giveUp(task: Task, reason: EndReason): Promise<void> {
     if (!task.isRecoverable) {
       task.givenUpBecause = reason;
       this.terminate(task);
@@ -147,19 +151,19 @@ export class Tasks {
       task.usage = last ?? task.usage;
       if (!task.usage?.memoryKills) return this.end(task, ending);
       task.record.hasMemoryKills = true;
-      this.end(task, { ...ending, reason: task.record.reservation ? OVER_RESERVATION : OUT_OF_MEMORY });
+      this.end(task, { ...ending, ...memoryKillOf(task, OUT_OF_MEMORY) });
     };
     void this.deps.track(diagnose());
   }
 
   /** Kills a task for a reason of the DRVM's own. */
-  abort(task: Task, reason: string): void {
+  abort(task: Task, reason: EndReason): void {
     if (task.state !== 'ended') task.record.isInterrupted = true;
     this.end(task, endingOfSignal(SIGKILL, reason));
   }
 
   /** Its node has failed, or its container is beyond use. It ends, or waits to start again (recovery.ts). */
-  lose(task: Task, reason: string): void {
+  lose(task: Task, reason: EndReason): void {
     if (task.state === 'ended' || task.state === 'lost') return;
     if (task.record.suspended || task.record.queued) {
       // Its checkpoint is all that it has, and its session stays for that.
@@ -170,13 +174,15 @@ export class Tasks {
     else this.end(task, endingOfSignal(SIGKILL, reason), reason);
   }
 
-  #awaitRecovery(task: Task, reason: string): void {
+  #awaitRecovery(task: Task, reason: EndReason): void {
     task.state = 'lost';
-    task.record.lost ??= reason;
+    const { reason: lost, cause: lostCause } = reasonFields(reason);
+    if (task.record.lost === undefined) Object.assign(task.record, { lost, lostCause });
     for (const member of this.#familyOf(task)) {
       for (const index of placesOf(member))
         task.suspects.set(index, [...(task.suspects.get(index) ?? []), member.pid]);
-      if (member !== task) this.abort(member, `${NODE_LOST}: task ${task.pid}, which started it, was lost`);
+      if (member !== task)
+        this.abort(member, failedBy('node-lost', `task ${task.pid}, which started it, was lost`));
     }
     task.session.close();
     task.settleUsage();
@@ -190,19 +196,20 @@ export class Tasks {
     const pids = new Set([task.pid]);
     const all = this.deps.table.all().sort((a, b) => a.pid - b.pid);
     for (const { pid, record } of all) if (pids.has(record.ppid)) pids.add(pid);
-    const mayRun = ({ record: { ending } }: Task) =>
-      ending === undefined || ending.reason?.startsWith(NODE_LOST);
+    const mayRun = ({ record: { ending } }: Task) => ending === undefined || ending.cause === 'node-lost';
     return all.filter((member) => pids.has(member.pid) && mayRun(member)).reverse();
   }
 
-  /** @param lost why, if a failure of the DRVM has ended it */
-  end(task: Task, status: Ending, lost = task.givenUpBecause): void {
+  /** @param loss why, if a failure of the DRVM has ended it */
+  end(task: Task, status: Ending, loss = task.givenUpBecause): void {
     const { table, signal, uploads } = this.deps;
     if (task.state === 'ended' || signal.aborted) return;
     const { record, command } = task;
     const { temporaryFiles = [] } = record;
-    const reason = status.reason ?? lost ?? (record.hasMemoryKills ? memoryKillOf(task) : null);
-    const ending = { ...status, reason };
+    const failure = loss === undefined ? undefined : reasonFields(loss);
+    const lost = failure?.reason;
+    const why = failure ?? (record.hasMemoryKills ? memoryKillOf(task) : undefined);
+    const ending = status.reason === null ? { ...status, ...why } : status;
     const indexes = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     const { hasExited } = task.session;
@@ -220,6 +227,7 @@ export class Tasks {
       queued: undefined,
       restart: undefined,
       lost: undefined,
+      lostCause: undefined,
       suspended: undefined,
       target: undefined,
       pinned: undefined,
@@ -233,7 +241,7 @@ export class Tasks {
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
     if (unused.length > 0) void uploads.removeTemporary(unused, record.account?.uid);
     // As for a shell's children, the exit of an `on` command is reported to its caller only, unless the DRVM has ended it.
-    if (record.ppid !== 0 && reason === null && !task.isTerminating) return;
+    if (record.ppid !== 0 && ending.reason === null && !task.isTerminating) return;
     if (record.isSilent && lost === undefined) return;
     const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
     const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };
@@ -317,5 +325,10 @@ export class Tasks {
 const placesOf = ({ record: { index, target } }: Task): number[] =>
   target === undefined ? [index] : [index, target];
 
-const memoryKillOf = ({ record }: Task): string =>
-  record.reservation ? OVER_RESERVATION : PROCESS_OUT_OF_MEMORY;
+const memoryKillOf = (
+  { record }: Task,
+  reason = PROCESS_OUT_OF_MEMORY,
+): { cause: ExitCause; reason: string } => ({
+  cause: 'out-of-memory',
+  reason: record.reservation ? OVER_RESERVATION : reason,
+});

@@ -1,6 +1,13 @@
-import { ApplicationJob, Reservation, TaskAccount, TaskContainer } from '@drvs/contracts';
+import {
+  ApplicationJob,
+  causeOfStoredReason,
+  ExitStatus,
+  Reservation,
+  TaskAccount,
+  TaskContainer,
+} from '@drvs/contracts';
 import { z } from 'zod';
-import { EndingShape } from '../../processes/ending.js';
+import { type EndReason } from '../../processes/ending.js';
 
 /** What a task needs to start again. */
 export const StoredCommand = z.object({
@@ -35,6 +42,8 @@ export const TaskRecord = z.object({
   restart: StoredCommand.optional(),
   /** Why it was lost, while it waits to start again. */
   lost: z.string().optional(),
+  /** The `ExitCause` of `lost`. Releases up to 0.5 store none. */
+  lostCause: z.string().optional(),
   console: z
     .object({
       number: z.int(),
@@ -121,6 +130,12 @@ export const TaskRecord = z.object({
   /** A failure or a stop is ending it, whatever its exit code. */
   isInterrupted: z.boolean().optional(),
   endedAt: z.number().optional(),
-  ending: EndingShape.optional(),
+  ending: ExitStatus.optional(),
 });
 export type TaskRecord = z.infer<typeof TaskRecord>;
+
+/** Why a lost task waits to start again. @param more is added to the words */
+export const lossOf = ({ lost, lostCause }: TaskRecord, more = ''): EndReason => ({
+  reason: lost + more,
+  cause: lostCause ?? causeOfStoredReason(lost),
+});

@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { DrvsError, type GuestRow, guestName, msg } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
+import { type EndReason } from '../../processes/ending.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { GuestAgent } from '../agent/guest-agent.js';
@@ -23,7 +24,7 @@ const FIRST_INDEX = 2_000;
 
 export interface Shutdown {
   /** Why the guest's tasks end. */
-  readonly reason: string;
+  readonly reason: EndReason;
   readonly seconds: number;
   /** Runs from the first press of the power button. */
   deadline: Deadline | null;
@@ -181,7 +182,7 @@ export class Guest {
   }
 
   /** Its kernel or its agent is gone, and its tasks with it. */
-  loseTasks(reason: string): void {
+  loseTasks(reason: EndReason): void {
     const { tasks, nodes } = this.deps;
     this.#identity = null;
     this.expectAgent();

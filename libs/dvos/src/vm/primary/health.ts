@@ -1,5 +1,6 @@
 /** The periodic check of a guest that should be running. */
 
+import { failedBy } from '../../processes/ending.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { diskNames, guestStem } from '../disks/disk-set.js';
 import type { Qmp } from '../qemu/qmp.js';
@@ -70,8 +71,8 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
 
 async function failGuest(guests: Guests, guest: Guest, cause: string): Promise<void> {
   const text = `${guest.name} has stopped: ${cause}`;
-  if (guest.shutdown) return endShutdown(guests, guest, `node lost: ${text}`, 'failure');
-  await powerOff(guests, guest, `node lost: ${text}`);
+  if (guest.shutdown) return endShutdown(guests, guest, failedBy('node-lost', text), 'failure');
+  await powerOff(guests, guest, failedBy('node-lost', text));
   if (!guests.isHeld && guest.record.stops === guests.stops)
     guests.emit('system.restarted', `${text}. It boots again.`);
 }

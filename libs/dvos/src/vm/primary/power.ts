@@ -2,6 +2,7 @@
 
 import { DrvsError, layOutGuests, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
+import { type EndReason, failedBy } from '../../processes/ending.js';
 import { guestCommand } from '../qemu/command-line.js';
 import { growthFor } from '../qemu/hotplug.js';
 import type { Qmp } from '../qemu/qmp.js';
@@ -31,7 +32,7 @@ export async function bootGuests(guests: Guests, waiting: readonly Guest[]): Pro
       shares: shares.map(({ sizeMiB, indexes }) => ({ sizeMiB, copies: indexes.map(newJail) })),
     };
     await startLenders(guests, instance);
-    guest.loseTasks(`node lost: ${guest.name} was restarted`);
+    guest.loseTasks(failedBy('node-lost', `${guest.name} was restarted`));
     await switchTo(guests, guest, instance, await startQemu(guests, guest, instance));
   }
 }
@@ -76,7 +77,7 @@ export async function switchTo(guests: Guests, guest: Guest, instance: Instance,
 }
 
 /** As a power cut. @throws DrvsError, and keeps the record, unless its QEMU is known to be gone */
-export async function powerOff(guests: Guests, guest: Guest, reason: string): Promise<void> {
+export async function powerOff(guests: Guests, guest: Guest, reason: EndReason): Promise<void> {
   const { instance } = guest.record;
   if (instance === undefined) return;
   // A stop writes QEMU's caches to the disk.

@@ -6,6 +6,7 @@
 import { type GuestAction, guestStopMs, shutdownSecondsOf } from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { type EndReason } from '../../processes/ending.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { guestStem } from '../disks/disk-set.js';
 import type { Guest, Shutdown } from './guest.js';
@@ -25,7 +26,7 @@ type PowerCutCause = 'timeout' | 'forced' | 'failure';
 export const restartReason = ({ name }: Guest): string => `${name} was restarted`;
 
 /** A shutdown that is under way keeps its deadline. */
-export function beginShutdown(guests: Guests, guest: Guest, reason: string): void {
+export function beginShutdown(guests: Guests, guest: Guest, reason: EndReason): void {
   if (guest.shutdown) return;
   guest.shutdown = { reason, seconds: shutdownSecondsOf(guests.spec), deadline: null };
   void askToShutDown(guests, guest, guest.shutdown).catch(logFailure(`shutting ${guest.name} down`));
@@ -53,7 +54,7 @@ async function askToShutDown({ deps }: Guests, guest: Guest, shutdown: Shutdown)
 export async function endShutdown(
   guests: Guests,
   guest: Guest,
-  reason: string,
+  reason: EndReason,
   cause: PowerCutCause,
 ): Promise<void> {
   const seconds = guest.shutdown?.seconds;

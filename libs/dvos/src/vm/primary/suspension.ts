@@ -3,6 +3,7 @@
 import { DrvsError, msg, type SuspendResult, type VmRoom } from '@drvs/contracts';
 import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
+import { type EndReason } from '../../processes/ending.js';
 import { requireCheckpointRoom } from '../../supervisor/files/pool-share.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { qcow2Node } from '../qemu/command-line.js';
@@ -195,7 +196,7 @@ export async function discardOutdated(guests: Guests): Promise<void> {
   if (guests.all.some(isOutdated)) await discardSaved(guests, DRVM_STOPPED);
 }
 
-export async function discardSaved(guests: Guests, reason: string): Promise<void> {
+export async function discardSaved(guests: Guests, reason: EndReason): Promise<void> {
   for (const { record, tasks } of guests.all.filter((guest) => !guest.record.instance)) {
     Object.assign(record, {
       saved: undefined,

@@ -72,7 +72,7 @@ export class MolContainer implements DvosContainer {
     transport.events = {
       ipc: (peer, frame) => this.#parts.ipc.deliver(peer, frame),
       peerUp: (peer, incarnation) => this.#parts.peers.up(peer, incarnation),
-      peerLost: (peer, reason) => this.#parts.peers.lost(peer, reason),
+      peerLost: (peer, reason, hasLeft) => this.#parts.peers.lost(peer, reason, hasLeft),
       control: (peer, rpc) => this.#parts.requests.serve(peer, rpc),
       drained: (peer) => this.#parts.inet.drained(peer),
     };

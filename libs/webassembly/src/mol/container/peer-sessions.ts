@@ -1,4 +1,3 @@
-import { LEFT_DRVM } from '@drvs/drvmm-core';
 import type { ContainerParts } from './parts.js';
 
 export const PRIMARY_RESTARTED = 'the DRVM’s home container was restarted';
@@ -42,7 +41,7 @@ export class PeerSessions {
     this.primaryIncarnation = incarnation;
   }
 
-  lost(peer: number, reason: string): void {
+  lost(peer: number, reason: string, hasLeft: boolean): void {
     this.incarnations.delete(peer);
     this.parts.ipc.peerLost(peer);
     this.parts.inet.lost(peer);
@@ -51,7 +50,7 @@ export class PeerSessions {
     this.parts.switchover.peerLost(peer);
     this.parts.replicas.peerLost(peer);
     // Taken out of the DRVM, it or this one: it had nothing that could be lost, and there is nothing to report.
-    if (!this.parts.nodes.has(peer) || reason.endsWith(LEFT_DRVM)) {
+    if (!this.parts.nodes.has(peer) || hasLeft) {
       this.parts.seat?.primary.nodeLost(peer);
       this.parts.seat?.storage.vfs.nodeLeft(peer);
       return;

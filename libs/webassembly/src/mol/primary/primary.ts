@@ -8,6 +8,7 @@ import {
   msg,
   type ProcessRow,
   StartProcess,
+  unknownProcess,
 } from '@drvs/contracts';
 import { EAGAIN, EBUSY, EIO, type IpcKernel, OK } from '@drvs/drvmm-core';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
@@ -398,9 +399,10 @@ export class Primary implements PmActions {
   #known(pid: number): ProcessEntry {
     const entry = this.table.byPid(pid);
     if (entry === undefined) {
-      throw new DrvsError('NotFound', msg`the DRVM has no process ${pid}`, {
-        hint: '`drvs ps` lists running processes; the last 1,000 that exited are retained.',
-      });
+      throw unknownProcess(
+        pid,
+        msg`\`drvs ps\` lists running processes; the last 1,000 that exited are retained.`,
+      );
     }
     return entry;
   }

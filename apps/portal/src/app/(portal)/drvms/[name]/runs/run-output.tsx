@@ -27,13 +27,13 @@ interface OutputProps {
 /** More takes long to render; the download has all. */
 const SHOWN_CHARACTERS = 256 * 1024;
 
-export function RunResult({ run: { state, exitCode, signal, reason } }: { run: Run }) {
+export function RunResult({ run: { state, exitCode, signal, cause } }: { run: Run }) {
   const t = useTranslations('runs');
   const tOutput = useTranslations('output');
   if (state === 'running') return <Tag color="blue">{t('running')}</Tag>;
   if (state === 'suspended') return <Tag color="gray">{t('suspended')}</Tag>;
   if (state !== 'exited') return <Tag color="red">{t(state === 'stopped' ? 'stopped' : 'lost')}</Tag>;
-  if (reason?.startsWith('out of memory')) return <Tag color="red">{t('outOfMemory')}</Tag>;
+  if (cause === 'out-of-memory') return <Tag color="red">{t('outOfMemory')}</Tag>;
   return (
     <Tag color={exitCode === 0 ? 'teal' : 'orange'}>
       {signal ? tOutput('signalled', { signal }) : tOutput('exited', { code: exitCode ?? 0 })}
