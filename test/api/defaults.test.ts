@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { DrvsError, MOOSEFS_TRAIT, STILL_TRYING } from '@drvs/contracts';
+import { DrvsError, MOOSEFS_TRAIT, type NodeNote, pendingNote } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { requestFrom } from '../../apps/api/src/backups/steps/drvm-definition.js';
 import {
@@ -41,13 +41,13 @@ const kinds = async () =>
     ]),
   );
 
-async function node(name, traits, notes = []) {
+async function node(name, traits, notes: NodeNote[] = []) {
   const agent = await site.cluster.node(name);
   const plain = agent.inventory();
   agent.inventory = () => ({
     ...plain,
     traits: [...traits, 'reported'],
-    enforcement: { ...plain.enforcement, notes },
+    notes,
   });
   agent.containerCall = (_drvm, method) => {
     throw new DrvsError('NotFound', `no ${method} here`);
@@ -147,7 +147,7 @@ describe('a DRVM with only a name and sizes', () => {
   }, 120_000);
 
   test('is refused, and not mol, while a node is still trying its programs', async () => {
-    await node('n1', [], [`linux: ${STILL_TRYING}`]);
+    await node('n1', [], [pendingNote('linux')]);
     await expect(create('early')).rejects.toMatchObject({ code: 'InsufficientResources' });
   });
 

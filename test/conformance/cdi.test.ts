@@ -13,7 +13,8 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 function read(contents) {
   writeFileSync(`${folder}/nvidia.yaml`, contents);
-  return findGpus([folder]);
+  const found = findGpus([folder]);
+  return { ...found, notes: found.notes.map(String) };
 }
 
 test('each card is a GPU under one name', () => {

@@ -1,19 +1,27 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError, ERROR_CODES, Finding, joinMessages, localize, msg, replaceValue } from '@drvs/contracts';
+import {
+  DrvsError,
+  ERROR_CODES,
+  Finding,
+  joinMessages,
+  localize,
+  msg,
+  replaceValue,
+  textFields,
+} from '@drvs/contracts';
 import { parseInstant, parseMemoryMiB } from '@drvs/input';
 import { readTable } from '@drvs/input/tables';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { z } from 'zod';
 import { fromZod, toDrvsError, toProblem } from '../../apps/api/src/platform/http/problem.filter.js';
-import { Catalog } from '../../apps/portal/src/i18n/catalog.js';
 import { errorTexts } from '../support/error-texts.js';
 
 const read = (path: string) =>
   JSON.parse(readFileSync(join(import.meta.dirname, '../../apps/portal/src', path), 'utf8'));
 const { errors, parts } = read('i18n/errors.es.json') as Record<'errors' | 'parts', Record<string, string>>;
-const catalog = new Catalog(Object.entries({ ...parts, ...errors }));
+const catalog = new Map(Object.entries({ ...parts, ...errors }));
 const sent = (value) => JSON.parse(JSON.stringify(value));
 
 /** From a container through the API to the browser. */
@@ -102,34 +110,17 @@ describe('Errors in Spanish', () => {
     );
   });
 
-  it.each([
-    ['its lease begins at 2027-03-01', 'su plazo comienza el 2027-03-01'],
-    [
-      'linux: the cpu, memory cgroup controllers are not usable. Enable them.',
-      'linux: no se pueden usar los controladores de cgroup cpu, memory. Habilítelos.',
-    ],
-    [
-      'linux: the storage pool /srv/a b cannot be read: Stale file handle. Mount the pool there.',
-      'linux: no se puede leer el pool de almacenamiento /srv/a b: Stale file handle. Monte el pool allí.',
-    ],
-    ['it could not be started: there is no DRVM running', 'no se pudo iniciar: no existe la DRVM running'],
-    [
-      'a debugger or strace is attached to one of its processes; detach it (CRIU: Unable to seize)',
-      'hay un depurador o strace conectado a uno de sus procesos; desconéctelo (CRIU: Unable to seize)',
-    ],
-    [
-      'short by 1 vCPU: 2 vCPU requested, 1 vCPU free on 1 node; none of 3 nodes qualifies',
-      'falta 1 vCPU: se pide 2 vCPU, y hay 1 vCPU libre en 1 nodo; ninguno de los 3 nodos cumple los requisitos',
-    ],
-    ['the moon is up', 'the moon is up'],
-    ['running: up', 'running: up'],
-  ])('translate what they know of the plain text "%s"', (english, spanish) => {
-    expect(localize(english, catalog)).toBe(spanish);
+  it('translate a text that was stored beside its English words', () => {
+    const { detail, detailText } = sent(
+      textFields('detail', msg`it could not be started: ${msg`there is no DRVM ${'running'}`}`),
+    );
+    expect(detail).toBe('it could not be started: there is no DRVM running');
+    expect(localize(detailText, catalog)).toBe('no se pudo iniciar: no existe la DRVM running');
   });
 
-  it('are matched if they come without their values, and ignore the values of another message', () => {
+  it('stay in English without their values, and ignore the values of another message', () => {
     const body = new DrvsError('NotFound', msg`there is no DRVM ${'a'}`).toBody();
-    expect(inSpanish(DrvsError.fromBody({ ...body, texts: undefined }))).toBe('no existe la DRVM a');
+    expect(inSpanish(DrvsError.fromBody({ ...body, texts: undefined }))).toBe('there is no DRVM a');
     expect(inSpanish(DrvsError.fromBody({ ...body, message: 'it is gone' }))).toBe('it is gone');
   });
 

@@ -1,4 +1,4 @@
-/** The texts of the errors that can reach the portal, read from the source. A value stands as {0}, {1}, … */
+/** The texts of the errors, notes and reasons that can reach the portal, read from the source. A value stands as {0}, {1}, … */
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,29 +14,37 @@ const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 const NOT_IN_THE_PORTAL =
   /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/((linux|supervisor)\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
 
-/**
- * Texts that reach the portal as plain English, where `Catalog` matches them. By file: the variables, properties and
- * functions in which they stand.
- */
-const PLAIN_TEXTS: Readonly<Record<string, readonly string[]>> = {
-  'apps/api/src/cluster/agents/burn-in.ts': ['detail'],
-  'apps/api/src/drvms/lifecycle/queue.service.ts': ['createOrWait'],
+/** Functions that take a text which the portal shows, wherever they are called. */
+const SHOWING = ['textFields', 'setDetail', 'holdForOwner', 'addNotice', 'requeuedAtRecall', 'pinnedError'];
+
+/** By file: the other variables, properties and functions in which such texts stand. */
+const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
+  'apps/api/src/drvms/lifecycle/queue.service.ts': ['this.#enqueue', 'this.#end'],
   'apps/api/src/monitoring/diagnosis/move-check.ts': ['warning'],
-  'apps/api/src/orchestration/maintenance/upgrade.service.ts': ['reasons.set', 'staying'],
+  'apps/node-agent/src/inventory/cdi.ts': ['NVIDIA_REMEDY', 'remedy', 'note'],
   'apps/node-agent/src/inventory/check.ts': ['detail'],
+  'apps/node-agent/src/inventory/discover.ts': ['notes.push'],
   'libs/contracts/src/node-kinds.ts': ['STILL_TRYING'],
+  'libs/dvos/src/host/cgroups/detect.ts': ['notes', 'notes.push', 'why'],
+  'libs/dvos/src/host/network/node-key.ts': ['this.notes', 'cause'],
   'libs/dvos/src/host/pool/pool-health.ts': ['DrvsError'],
+  'libs/dvos/src/host/privileges.ts': ['notes.push'],
   'libs/dvos/src/host/program-checks.ts': ['obstacleOf'],
   'libs/dvos/src/host/programs.ts': ['remedy'],
+  'libs/dvos/src/linux/before-restore.ts': ['HELD', 'DISCARDED'],
   'libs/dvos/src/linux/host/checkpoint/cpu-profile.ts': ['refuse'],
   'libs/dvos/src/linux/host/checkpoint/criu-support.ts': ['notes', 'DrvsError'],
   'libs/dvos/src/linux/host/checkpoint/obstacles.ts': ['CRIU_REFUSALS', 'explainRefusal'],
   'libs/dvos/src/linux/host/node-trial.ts': ['tryContainer'],
   'libs/dvos/src/linux/jobs/budgets.ts': ['detail'],
-  'libs/dvos/src/linux/jobs/job-control.ts': ['job.detail'],
-  'libs/dvos/src/linux/jobs/job-end.ts': ['memoryKillOf'],
-  'libs/dvos/src/linux/jobs/job-row.ts': ['earlier'],
+  'libs/dvos/src/linux/jobs/callers.ts': ['this.runs.stop'],
+  'libs/dvos/src/linux/jobs/job-control.ts': ['runs.stop'],
+  'libs/dvos/src/linux/jobs/job-record.ts': ['RECALL'],
   'libs/dvos/src/linux/jobs/prospects.ts': ['detail'],
+  'libs/dvos/src/linux/jobs/runs.ts': ['this.stop'],
+  'libs/dvos/src/linux/jobs/scheduling.ts': ['HALTED_DETAIL', 'STOPPED_DETAIL', 'this.deps.runs.stop'],
+  'libs/dvos/src/linux/slurm/job-options.ts': ['notices', 'notices.push'],
+  'libs/dvos/src/linux/slurm/job-request.ts': ['notices.push'],
   'libs/dvos/src/supervisor/host/support.ts': ['missingSupport'],
   'libs/dvos/src/vm/host/host.ts': ['obstacles.push'],
   'libs/policy/src/plan/reasons.ts': ['ADVICE'],
@@ -49,12 +57,14 @@ function nameOf(node: ts.Node): string | undefined {
   return ts.getNameOfDeclaration(node as ts.Declaration)?.getText();
 }
 
-/** Whether a node is a literal of several words inside one of these names. */
+/** Whether a node is an untagged literal of several words inside one of these names. */
 const isPlainText = (
   node: ts.Node,
   names: readonly string[],
 ): node is ts.StringLiteralLike | ts.TemplateExpression =>
   (ts.isStringLiteralLike(node) || ts.isTemplateExpression(node)) &&
+  !ts.isTaggedTemplateExpression(node.parent) &&
+  !ts.isElementAccessExpression(node.parent) &&
   /[a-z] [a-z]/i.test(idOf(node)) &&
   ts.findAncestor(node, (above) => names.includes(nameOf(above) ?? '')) !== undefined;
 
@@ -98,14 +108,17 @@ export function errorTexts(): Record<'ids' | 'untagged', Map<string, string>> {
     if (NOT_SOURCE.test(path)) continue;
     const source = readFileSync(join(ROOT, path), 'utf8');
     const isInPortal = !NOT_IN_THE_PORTAL.test(path);
-    const names = PLAIN_TEXTS[path];
-    if (!names && !source.includes('msg`') && !(isInPortal && /Error\(|\.(refine|regex)\(/.test(source)))
+    const names = [...SHOWING.filter((name) => source.includes(`${name}(`)), ...(SHOWN_IN[path] ?? [])];
+    if (
+      names.length === 0 &&
+      !source.includes('msg`') &&
+      !(isInPortal && /Error\(|\.(refine|regex)\(/.test(source))
+    )
       continue;
     const visit = (node: ts.Node): void => {
       if (ts.isTaggedTemplateExpression(node) && node.tag.getText() === 'msg')
         found.ids.set(idOf(node.template), path);
-      if (names && isPlainText(node, names)) found.ids.set(idOf(node), path);
-      for (const literal of isInPortal ? argumentsOf(node) : [])
+      for (const literal of isPlainText(node, names) ? [node] : isInPortal ? argumentsOf(node) : [])
         found[ts.isTemplateExpression(literal) ? 'untagged' : 'ids'].set(idOf(literal), path);
       ts.forEachChild(node, visit);
     };

@@ -199,9 +199,9 @@ export class Agent {
   }
 
   #saveKinds(): void {
-    const { traits, enforcement } = this.#inventory;
+    const { traits, notes = [] } = this.#inventory;
     try {
-      this.parts.data.setKinds(kindsOf(traits, enforcement.notes));
+      this.parts.data.setKinds(kindsOf(traits, notes));
     } catch (error) {
       this.parts.log.warn({ err: error }, 'the offered kinds could not be saved');
     }

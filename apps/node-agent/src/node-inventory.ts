@@ -1,4 +1,4 @@
-import type { NodeInventory } from '@drvs/contracts';
+import { type Localizable, type NodeInventory, type NodeNote, noteInEnglish } from '@drvs/contracts';
 import { listedCpu } from '@drvs/dvos/host';
 import { findGpus, withGpus } from './inventory/cdi.js';
 import { discoverHost } from './inventory/discover.js';
@@ -9,7 +9,7 @@ import { AGENT_VERSION } from './version.js';
 /** What the host has now, and what the agent can run and enforce there. */
 export function nodeInventory(parts: AgentParts): NodeInventory {
   const { config, data, offered, cgroups, privileges, pool, drivers, networkKey } = parts;
-  const { notes, diskFreeGiB: _free, ...facts } = discoverHost(data.path, config.devices);
+  const { notes: hostNotes, diskFreeGiB: _free, ...facts } = discoverHost(data.path, config.devices);
   const { tree } = cgroups;
   const version = (controller: 'cpu' | 'memory') => {
     const found = tree.versionOf(controller);
@@ -17,6 +17,12 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
   };
   const kinds = drivers.fingerprint(facts.traits);
   const cdi = findGpus(config.cdiFolders);
+  const aboutNode = (...lists: Localizable[][]): NodeNote[] => lists.flat().map((text) => ({ text }));
+  const notes = [
+    ...aboutNode(cgroups.notes, privileges.notes),
+    ...kinds.notes,
+    ...aboutNode(cdi.notes, networkKey.notes, hostNotes),
+  ];
   return {
     ...facts,
     devices: withGpus(facts.devices, cdi.gpus),
@@ -31,15 +37,9 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
       memory: version('memory') ?? 'kernel-only',
       namespaces: privileges.namespaces,
       user: privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
-      notes: [
-        ...cgroups.notes,
-        ...privileges.notes,
-        ...kinds.notes,
-        ...cdi.notes,
-        ...networkKey.notes,
-        ...notes,
-      ],
+      notes: notes.map(noteInEnglish),
     },
+    notes,
     agentVersion: AGENT_VERSION,
   };
 }

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type ContainerEvent, DrvsError, type RpcContext } from '@drvs/contracts';
+import { type ContainerEvent, DrvsError, msg, type RpcContext } from '@drvs/contracts';
 import { Semaphore } from '@drvs/drvmm-core/async';
 import {
   type CgroupFindings,
@@ -191,8 +191,8 @@ function limitNode(cgroups: CgroupFindings, cpuMilli: number, log: Log): void {
   } catch (error) {
     // Version 1 refuses a quota below that of a group inside: the share was made smaller than what was given away.
     all.clearCpu();
-    const note = `The CPU share of the whole node is not enforced (${(error as Error).message}); that of each DRVM is.`;
+    const note = msg`The CPU share of the whole node is not enforced (${(error as Error).message}); that of each DRVM is.`;
     cgroups.notes.push(note);
-    log.warn(note);
+    log.warn(String(note));
   }
 }

@@ -18,6 +18,7 @@ import { ExtentStatus, StorageSpec, StorageStatus, StorageVersion } from './stor
 import { ResumeRefusal, SuspendMethods } from './suspension.js';
 import { StreamMethods } from './task-streams.js';
 import { Tuning } from './tuning.js';
+import { LocalizableView } from './views/common.js';
 import { SHARE_ACCESS } from './views/enumerations.js';
 import { GuestMethods, VmSpec } from './vm.js';
 
@@ -246,6 +247,7 @@ export const ProcessRow = z.object({
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
   pinned: z.string().optional().describe('Why it cannot be migrated; absent if it can'),
+  pinnedText: LocalizableView.optional().describe('Why it cannot be migrated, for translation'),
   replicaGroup: z
     .string()
     .optional()
@@ -263,6 +265,7 @@ export const ProcessRow = z.object({
       everySeconds: z.int(),
       lastAt: z.string().nullable().describe('When the checkpoint that it would resume from was taken'),
       failure: z.string().nullable().describe('Why the latest attempt failed; null if it did not'),
+      failureText: LocalizableView.optional().describe('The failure, for translation'),
       held: z
         .string()
         .nullable()
@@ -270,6 +273,7 @@ export const ProcessRow = z.object({
         .describe(
           'Why it does not resume by itself. SIGCONT resumes it, and it then repeats its work since `lastAt`',
         ),
+      heldText: LocalizableView.optional().describe('Why it is held, for translation'),
     })
     .optional()
     .describe('Absent unless it takes periodic checkpoints'),

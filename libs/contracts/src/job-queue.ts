@@ -4,6 +4,7 @@ import { JobLoanMethods } from './job-loans.js';
 import { JobReport, JobScript } from './job-report.js';
 import type { ContainerContracts } from './method-contract.js';
 import { ProjectCharge } from './projects.js';
+import { LocalizableView } from './views/common.js';
 
 export const MAX_JOB_SCRIPT_BYTES = 512 * 1024;
 /** Of each slice, so that a shell and `squeue` can run beside a full queue. Tasks outside jobs use half of it before they count. */
@@ -73,7 +74,9 @@ export const JobRow = z
       .nullable()
       .describe("Why it waits or is stopped, in Slurm's terms, such as Resources, Priority or Dependency"),
     detail: z.string().nullable().describe('What made it fail, stop or go back to the queue'),
+    detailText: LocalizableView.optional().describe('The detail, for translation'),
     notices: z.array(z.string()).describe('About options that have no effect here'),
+    noticeTexts: z.array(LocalizableView).optional().describe('The notices, for translation'),
     submittedAt: z.string(),
     expectedStartAt: z.string().nullable().describe('If the jobs ahead of it use up their time limits'),
     startedAt: z.string().nullable(),

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { LocalizableView } from './views/common.js';
 
 export const NODE_CHECKS = ['cpu', 'memory', 'disk', 'clock'] as const;
 
@@ -8,6 +9,7 @@ export const NodeCheckItem = z.object({
   passed: z.boolean(),
   /** For people: what was done and what came of it. */
   detail: z.string(),
+  detailText: LocalizableView.optional().describe('The detail, for translation'),
   /** Measured; names carry the unit. */
   figures: z.record(z.string(), z.number()),
 });

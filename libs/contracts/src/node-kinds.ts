@@ -1,33 +1,73 @@
-/** Which kinds of DVOS a node offers, as `drvs-agent join`, `drvs node show` and the portal list them. */
+/** An agent's notes about its node, and which kinds of DVOS the node offers, as `drvs-agent join`, `drvs node show` and the portal list them. */
 import { z } from 'zod';
 import { DvosKind } from './dvos.js';
+import { type Localizable, localize, textsFields } from './localizable/index.js';
+import { LocalizableView } from './views/common.js';
 
 export const NodeKind = z
   .object({
     kind: z.string(),
     isOffered: z.boolean(),
+    isPending: z.boolean().optional().describe('Its agent has just started, and may yet offer the kind'),
     notes: z
       .array(z.string())
       .describe('Why it is not offered, or what it cannot do there, with the remedies'),
+    noteTexts: z.array(LocalizableView).optional().describe('The notes, for translation'),
   })
   .describe('Whether a node runs DRVMs of one kind');
 export type NodeKind = z.infer<typeof NodeKind>;
 
-/** The note of a kind that an agent which has just started may yet offer. */
-export const STILL_TRYING = 'its programs are still being tried. Look again in a minute.';
+export const NodeNote = z.object({
+  text: LocalizableView,
+  /** The kind of DVOS that the note is about; absent if it is about the node. */
+  kind: z.string().optional(),
+  /** With `kind`. `obstacle` and `pending`: the kind is not offered. `no-migration`: it is, but its tasks cannot move. */
+  code: z.string().optional(),
+});
+export type NodeNote = z.infer<typeof NodeNote>;
 
-const NO_MIGRATION = 'Tasks of linux DRVMs cannot migrate here';
+export const obstacleNote = (kind: DvosKind, text: Localizable): NodeNote => ({
+  kind,
+  code: 'obstacle',
+  text,
+});
 
-/** @param notes of the node's inventory. One about a kind begins with its name and a colon. */
-export function kindsOf(traits: readonly string[], notes: readonly string[]): NodeKind[] {
-  return DvosKind.options.map((kind) => ({
-    kind,
-    isOffered: traits.includes(`dvos:${kind}`),
-    notes: notes.flatMap((note) => {
-      if (note.startsWith(`${kind}: `)) return note.slice(kind.length + 2);
-      return kind === 'linux' && note.startsWith(NO_MIGRATION) ? note : [];
-    }),
-  }));
+const STILL_TRYING = 'its programs are still being tried. Look again in a minute.';
+export const pendingNote = (kind: DvosKind): NodeNote => ({ kind, code: 'pending', text: STILL_TRYING });
+
+/** The note as `enforcement.notes` has it. */
+export const noteInEnglish = ({ kind, code, text }: NodeNote): string =>
+  kind === undefined || code === 'no-migration' ? localize(text) : `${kind}: ${localize(text)}`;
+
+interface WithNotes {
+  notes?: NodeNote[];
+  enforcement: { notes: string[] };
+}
+
+/** An inventory of a release up to 0.5, which a node that is off still has, gets its codes from the English notes. */
+export const notesOf = ({ notes, enforcement }: WithNotes): NodeNote[] =>
+  notes ?? enforcement.notes.map(fromEnglish);
+
+function fromEnglish(text: string): NodeNote {
+  if (text.startsWith('Tasks of linux DRVMs cannot migrate here'))
+    return { kind: 'linux', code: 'no-migration', text };
+  const kind = DvosKind.options.find((each) => text.startsWith(`${each}: `));
+  return kind ? obstacleNote(kind, text.slice(kind.length + 2)) : { text };
+}
+
+export function kindsOf(traits: readonly string[], notes: readonly NodeNote[]): NodeKind[] {
+  return DvosKind.options.map((kind) => {
+    const own = notes.filter((note) => note.kind === kind);
+    return {
+      kind,
+      isOffered: traits.includes(`dvos:${kind}`),
+      ...(own.some(({ code }) => code === 'pending') && { isPending: true }),
+      ...textsFields(
+        'note',
+        own.map(({ text }) => text),
+      ),
+    };
+  });
 }
 
 export const describeKind = ({ isOffered, notes }: NodeKind): string =>

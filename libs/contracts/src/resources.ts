@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { NodeLibraries } from './environments.js';
 import { CpuProfile } from './linux-cpu.js';
+import { NodeNote } from './node-kinds.js';
 
 /** Amounts by resource class, the unit of inventories, allocations, quotas and limits. */
 export const ResourceAmounts = z.object({
@@ -85,6 +86,8 @@ export const NodeInventory = z.object({
     user: z.enum(['own-uid', 'shared-uid']),
     notes: z.array(z.string()),
   }),
+  /** `enforcement.notes` with their ids and codes. Read them with `notesOf`. */
+  notes: z.array(NodeNote).optional(),
   agentVersion: z.string(),
 });
 export type NodeInventory = z.infer<typeof NodeInventory>;

@@ -449,6 +449,7 @@ class OperationRun {
       state: 'failed',
       endedAt: new Date(),
       error: error.message,
+      errorText: error.texts.message,
     });
   }
 

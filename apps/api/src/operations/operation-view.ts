@@ -1,4 +1,4 @@
-import type { OperationKind, OperationView } from '@drvs/contracts';
+import { type OperationKind, type OperationView, reviveMessage, textFields } from '@drvs/contracts';
 import type { Operation, OperationStep, Prisma } from '../gen/client.js';
 
 /** An operation that has not been written yet, and its steps. */
@@ -29,12 +29,12 @@ export function operationView(row: OperationWithSteps, awaits: string[]): Operat
     state: row.state,
     progress: row.progress,
     subject: row.subject,
-    steps: row.steps.map(({ name, state, startedAt, endedAt, error }) => ({
+    steps: row.steps.map(({ name, state, startedAt, endedAt, error, errorText }) => ({
       name,
       state,
       startedAt: iso(startedAt),
       endedAt: iso(endedAt),
-      error,
+      ...(error === null ? { error } : textFields('error', reviveMessage(error, errorText))),
     })),
     result: row.result,
     error: row.error as unknown as OperationView['error'],

@@ -10,7 +10,6 @@ import {
   MIN_SLICE_MEMORY_MIB,
   type NodeKind,
   type NodeView,
-  STILL_TRYING,
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { ApiClient } from '../api/client.js';
@@ -65,7 +64,7 @@ export async function makeDemo(
 async function linuxOf(api: ApiClient, node: string): Promise<NodeKind> {
   for (const deadline = new Deadline(TRIALS_WITHIN_MS); ; await sleep(TRIALS_POLL_MS)) {
     const linux = (await api.get('/nodes/{node}', { node })).kinds!.find(({ kind }) => kind === 'linux')!;
-    if (!linux.notes.includes(STILL_TRYING) || deadline.hasPassed) return linux;
+    if (!linux.isPending || deadline.hasPassed) return linux;
   }
 }
 

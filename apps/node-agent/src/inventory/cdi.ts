@@ -1,7 +1,7 @@
 /** Reads the files of the Container Device Interface that GPU vendors' tools write. Their hooks are never run. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import type { Device } from '@drvs/contracts';
+import { type Device, type Localizable, msg } from '@drvs/contracts';
 import { CDI_PREFIX, type Gpu, type GpuFindings, listNames } from '@drvs/dvos/host';
 import { parse } from 'yaml';
 import { z } from 'zod';
@@ -83,7 +83,8 @@ const parsed = new Map<string, { text: string; value: unknown }>();
 
 export function findGpus(folders: readonly string[] = DEFAULT_FOLDERS): GpuFindings {
   const byKey = new Map<string, Gpu>();
-  const notes = new Set<string>();
+  const notes = new Map<string, Localizable>();
+  const note = (text: Localizable): void => void notes.set(String(text), text);
   let lacksNvidiaNodes: true | undefined;
   const paths = folders.flatMap((folder) =>
     listNames(folder)
@@ -99,15 +100,19 @@ export function findGpus(folders: readonly string[] = DEFAULT_FOLDERS): GpuFindi
         }
         if (gpu.isNvidias) lacksNvidiaNodes = true;
         const remedy = gpu.isNvidias ? NVIDIA_REMEDY : 'Load its driver';
-        notes.add(
-          `A GPU of the CDI file ${path} is not used: ${causeOf(gpu)}. ${remedy}. If the card is gone, generate the file again.`,
+        note(
+          msg`A GPU of the CDI file ${path} is not used: ${causeOf(gpu)}. ${remedy}. If the card is gone, generate the file again.`,
         );
       }
     } catch (error) {
-      notes.add(`The CDI file ${path} is not used: ${causeOf(error)}. Generate it again, or edit it.`);
+      note(msg`The CDI file ${path} is not used: ${causeOf(error)}. Generate it again, or edit it.`);
     }
   }
-  return { gpus: distinct([...byKey.values()]), notes: [...notes].slice(0, MAX_NOTES), lacksNvidiaNodes };
+  return {
+    gpus: distinct([...byKey.values()]),
+    notes: [...notes.values()].slice(0, MAX_NOTES),
+    lacksNvidiaNodes,
+  };
 }
 
 /** A vendor's cards are then listed as plain PCI devices, so that none is allocated under two names. */

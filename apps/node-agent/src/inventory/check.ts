@@ -2,7 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { NodeCheck, NodeCheckItem } from '@drvs/contracts';
+import { msg, type NodeCheck, type NodeCheckItem, textFields } from '@drvs/contracts';
 
 /** Short enough for a heartbeat not to be missed: each part gives the event loop back often. */
 const CPU_ROUNDS = 16;
@@ -49,10 +49,12 @@ async function checkCpu(clocks: Clocks): Promise<NodeCheckItem> {
   return {
     name: 'cpu',
     passed: wrong === 0,
-    detail:
+    ...textFields(
+      'detail',
       wrong === 0
-        ? `${CPU_ROUNDS} digests computed, all correct`
-        : `${wrong} of ${CPU_ROUNDS} digests were wrong`,
+        ? msg`${CPU_ROUNDS} digests computed, all correct`
+        : msg`${wrong} of ${CPU_ROUNDS} digests were wrong`,
+    ),
     figures: { mibPerSecond, wrong },
   };
 }
@@ -74,10 +76,12 @@ async function checkMemory(clocks: Clocks): Promise<NodeCheckItem> {
   return {
     name: 'memory',
     passed: wrong === 0,
-    detail:
+    ...textFields(
+      'detail',
       wrong === 0
-        ? `${MEMORY_BLOCKS} MiB filled and read back as written`
-        : `${wrong} of ${MEMORY_BLOCKS} MiB did not read back as written`,
+        ? msg`${MEMORY_BLOCKS} MiB filled and read back as written`
+        : msg`${wrong} of ${MEMORY_BLOCKS} MiB did not read back as written`,
+    ),
     figures: { mibPerSecond: perSecond(MEMORY_BLOCKS, clocks.steadyMs() - begun), wrong },
   };
 }
@@ -91,9 +95,9 @@ async function checkDisk(folder: string, clocks: Clocks): Promise<NodeCheckItem>
     const mibPerSecond = perSecond(DISK_BYTES / (1 << 20), clocks.steadyMs() - begun);
     const passed = (await readFile(path)).equals(written);
     const detail = passed
-      ? `${DISK_BYTES >> 20} MiB written durably and read back`
+      ? msg`${DISK_BYTES >> 20} MiB written durably and read back`
       : 'the data read back differs from the data written';
-    return { name: 'disk', passed, detail, figures: { mibPerSecond } };
+    return { name: 'disk', passed, ...textFields('detail', detail), figures: { mibPerSecond } };
   } catch (error) {
     return { name: 'disk', passed: false, detail: (error as Error).message, figures: {} };
   } finally {
@@ -107,9 +111,12 @@ function checkClock(wallMs: number, steadyMs: number): NodeCheckItem {
   return {
     name: 'clock',
     passed,
-    detail: passed
-      ? 'it ran steadily'
-      : `it jumped: ${Math.round(wallMs)} ms passed on the wall clock, ${Math.round(steadyMs)} ms on the monotonic clock`,
+    ...textFields(
+      'detail',
+      passed
+        ? 'it ran steadily'
+        : msg`it jumped: ${Math.round(wallMs)} ms passed on the wall clock, ${Math.round(steadyMs)} ms on the monotonic clock`,
+    ),
     figures: { apartMs },
   };
 }

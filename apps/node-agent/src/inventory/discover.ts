@@ -2,7 +2,9 @@ import { statfsSync } from 'node:fs';
 import { arch, availableParallelism, cpus, hostname, platform, release, totalmem } from 'node:os';
 import {
   DrvsError,
+  type Localizable,
   MIN_SLICE_MEMORY_MIB,
+  msg,
   type NodeInventory,
   PRE_COPY_TRAIT,
   type ResourceAmounts,
@@ -29,16 +31,16 @@ const RESERVE = {
 export interface HostFacts extends Omit<NodeInventory, 'offered' | 'enforcement' | 'agentVersion'> {
   /** Of the file system that holds the agent's data. */
   diskFreeGiB: number;
-  notes: string[];
+  notes: Localizable[];
 }
 
 /** @param dataFolder exists. */
 export function discoverHost(dataFolder: string, declared: readonly DeclaredDevice[] = []): HostFacts {
   const interfaces = discoverInterfaces();
-  const notes: string[] = [];
+  const notes: Localizable[] = [];
   const known = networkCapacity();
   if (known === 0)
-    notes.push(`No network interface says its speed; ${ASSUMED_NETWORK_MBPS} Mbit/s are assumed.`);
+    notes.push(msg`No network interface says its speed; ${ASSUMED_NETWORK_MBPS} Mbit/s are assumed.`);
   const disk = statfsSync(dataFolder);
   const all = cpus();
   return {

@@ -1,5 +1,4 @@
-import type { ContainerSpec, CpuProfile, Verdict } from '@drvs/contracts';
-import { DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, type CpuProfile, DrvsError, type NodeNote, type Verdict } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DvosHost, HostSlice } from '@drvs/dvos';
 import {
@@ -28,7 +27,7 @@ export class Drivers {
   }
 
   /** @returns the node's traits without the kinds that their host halves cannot run now, and the reasons */
-  fingerprint(traits: readonly string[]): { traits: string[]; notes: string[]; cpu: Partial<CpuProfile> } {
+  fingerprint(traits: readonly string[]): { traits: string[]; notes: NodeNote[]; cpu: Partial<CpuProfile> } {
     const found = new Map([...this.#hosts].map(([kind, host]) => [`dvos:${kind}`, host.fingerprint()]));
     return {
       traits: traits.filter((trait) => found.get(trait)?.isUsable ?? true),

@@ -18,7 +18,7 @@ graphql(`
     lastSeenAt
     agentVersion
     containerVersions
-    isolation
+    isolationTexts
     capacity {
       ...AmountFields
     }
@@ -123,6 +123,7 @@ export const NodeQuery = graphql(`
         kind
         isOffered
         notes
+        noteTexts
       }
       labels {
         key

@@ -122,10 +122,13 @@ graphql(`
     command
     account
     pinned
+    pinnedText
     checkpoints {
       lastAt
       failure
+      failureText
       held
+      heldText
     }
   }
 `);
@@ -307,6 +310,7 @@ export const QueueQuery = graphql(`
       tenant
       position
       reason
+      reasonText
       requestedBy
     }
   }

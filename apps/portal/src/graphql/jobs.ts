@@ -57,7 +57,9 @@ export const JobQuery = graphql(`
       state
       reason
       detail
+      detailText
       notices
+      noticeTexts
       submittedAt
       expectedStartAt
       startedAt

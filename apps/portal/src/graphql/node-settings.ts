@@ -148,6 +148,8 @@ export const UpgradePlanQuery = graphql(`
         tenant
         processes
         reason
+        node
+        rule
       }
     }
   }

@@ -32,6 +32,7 @@ export const NodeRulesQuery = graphql(`
         name
         passed
         detail
+        detailText
       }
     }
   }

@@ -19,6 +19,7 @@ graphql(`
       startedAt
       endedAt
       error
+      errorText
     }
     error {
       code

@@ -6,11 +6,8 @@ let spanish: ReadonlyMap<string, string> | undefined;
 
 /** It is larger than all other messages, so it is fetched once the page works. */
 async function loadSpanish(): Promise<ReadonlyMap<string, string>> {
-  const [{ default: texts }, { Catalog }] = await Promise.all([
-    import('./errors.es.json'),
-    import('./catalog'),
-  ]);
-  spanish ??= new Catalog(Object.entries({ ...texts.parts, ...texts.errors }));
+  const { default: texts } = await import('./errors.es.json');
+  spanish ??= new Map(Object.entries({ ...texts.parts, ...texts.errors }));
   return spanish;
 }
 

@@ -90,7 +90,9 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
                 <Icon size={16} aria-hidden style={{ flex: 'none', marginTop: 2 }} />
                 <Text size="xs">
                   {phrase(step.name)}
-                  {step.error && step.error !== operation.error?.message && ` – ${translate(step.error)}`}
+                  {step.error &&
+                    step.error !== operation.error?.message &&
+                    ` – ${translate(step.errorText ?? step.error)}`}
                 </Text>
               </Group>
             );

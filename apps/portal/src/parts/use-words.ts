@@ -38,6 +38,10 @@ export function useWords() {
   const named = (key: string, english: string): string => (t.has(key) ? t(key) : english);
   const reason = (english: string, code?: string | null): string =>
     code ? named(`reasons.${code}`, english) : english;
+  const cannotLeave = (stay: { reason: string; node: string; rule?: string | null }): string =>
+    t.has('cannotLeave')
+      ? [t('cannotLeave', { node: stay.node }), reason('', stay.rule)].filter(Boolean).join(': ')
+      : stay.reason;
   /** Values that are no words by themselves, by their names. */
   const WORDS: Record<string, (value: never) => string> = {
     bytes,
@@ -76,5 +80,5 @@ export function useWords() {
     const parts = () => english.split('; ').map((part) => known(part) ?? part);
     return known(english) ?? parts().join('; ');
   };
-  return { reason, event, named, phrase };
+  return { reason, cannotLeave, event, named, phrase };
 }

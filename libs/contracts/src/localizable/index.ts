@@ -6,6 +6,9 @@ export type Localizable = string | MessageDescriptor;
 
 export type MessageDescriptor = { id: string; values: Localizable[] };
 
+/** A `Localizable` as a schema has checked it: its values are taken on trust. */
+export type SentText = string | { id: string; values: unknown[] };
+
 export type ErrorTexts = { message: Localizable; hint?: Localizable };
 
 /** Reads as English wherever it is converted to a string. */
@@ -44,19 +47,44 @@ export function replaceValue(text: Localizable, from: string, to: string): Local
 }
 
 /** Restores a message that was sent or stored beside its English text. The English text wins if the two differ. */
-export function reviveMessage(english: string, text: Localizable | undefined): Localizable {
-  if (typeof text !== 'object') return english;
-  return localize(text) === english ? new Message(text.id, text.values) : english;
+export function reviveMessage(english: string, sent: unknown): Localizable {
+  if (typeof sent !== 'object' || sent === null) return english;
+  const text = revive(sent as SentText);
+  return String(text) === english ? text : english;
 }
+
+/** Restores a message that was sent or stored by itself, so that it can be a value of another. */
+export const revive = (text: SentText): Localizable =>
+  typeof text === 'string' ? text : new Message(text.id, text.values as Localizable[]);
+
+/** What is sent beside an English text. A text without values needs nothing, since it is its own id. */
+export const descriptorOf = (text: SentText | null | undefined): MessageDescriptor | undefined =>
+  typeof text === 'object' && text?.values.length ? (text as MessageDescriptor) : undefined;
+
+/** The fields `name`, in English, and `nameText`, for translation. */
+export const textFields = <Name extends string>(name: Name, text: SentText) =>
+  ({ [name]: localize(text), [`${name}Text`]: descriptorOf(text) }) as Record<Name, string> &
+    Partial<Record<`${Name}Text`, MessageDescriptor>>;
+
+/** As `textFields`, for a list: `names` and `nameTexts`. */
+export const textsFields = <Name extends string>(name: Name, texts: readonly SentText[]) =>
+  ({
+    [`${name}s`]: texts.map((text) => localize(text)),
+    [`${name}Texts`]: texts.some(descriptorOf) ? texts : undefined,
+  }) as Record<`${Name}s`, string[]> & Partial<Record<`${Name}Texts`, Localizable[]>>;
+
+/** Restores the messages of `textsFields`. */
+export const reviveMessages = (english: readonly string[] = [], sent?: readonly SentText[]): Localizable[] =>
+  english.map((text, nth) => reviveMessage(text, sent?.[nth]));
 
 /**
  * Looks the text up, and fills in its values. What the catalog lacks stays in English.
  * A value that is a message is translated. A plain one is not, unless the translation says `{0*}`, as for a state's name.
  */
-export function localize(text: Localizable, catalog?: ReadonlyMap<string, string>): string {
+export function localize(text: SentText, catalog?: ReadonlyMap<string, string>): string {
   if (typeof text === 'string') return catalog?.get(text) ?? text;
   return localize(text.id, catalog).replace(/\{(\d+)(\*?)\}/g, (placeholder, nth: string, star: string) => {
-    const value = text.values[Number(nth)] ?? placeholder;
+    const value = (text.values[Number(nth)] as SentText | undefined) ?? placeholder;
     return typeof value === 'string' && !star ? value : localize(value, catalog);
   });
 }

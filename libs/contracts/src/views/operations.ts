@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { OPERATION_KINDS, OPERATION_STATES } from '../jobs.js';
-import { ErrorSummary, Timestamp } from './common.js';
+import { ErrorSummary, LocalizableView, Timestamp } from './common.js';
 
 export const LostProcess = z
   .object({
@@ -20,6 +20,7 @@ const OperationStep = z.object({
   startedAt: Timestamp.nullable(),
   endedAt: Timestamp.nullable(),
   error: z.string().nullable(),
+  errorText: LocalizableView.optional().describe('The error, for translation'),
 });
 
 export const OperationView = z.object({

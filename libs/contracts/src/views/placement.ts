@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { Timestamp } from './common.js';
+import { LocalizableView, Timestamp } from './common.js';
 import { Outage, PlanStepWhy } from './plans.js';
 
 const Size = z.object({ cpu: z.number(), memoryMiB: z.int(), diskGiB: z.int(), networkMbps: z.int() });
@@ -89,6 +89,7 @@ export const WaitingView = z
     state: z.enum(['waiting', 'admitted', 'refused', 'cancelled']),
     position: z.int().nullable().describe('In admission order, from 1; null when it no longer waits'),
     reason: z.string(),
+    reasonText: LocalizableView.optional().describe('The reason, for translation'),
     attempts: z.int(),
     notBefore: Timestamp.nullable(),
     nextLookAt: Timestamp.nullable(),

@@ -22,6 +22,8 @@ export const UpgradeRestartView = z.object({
   tenant: z.string(),
   processes: z.int().describe('How many a restart would end now'),
   reason: z.string(),
+  node: z.string().describe('The node that its outdated container cannot leave'),
+  rule: z.string().optional().describe('The rule of the planner that keeps it there'),
 });
 export type UpgradeRestartView = z.infer<typeof UpgradeRestartView>;
 

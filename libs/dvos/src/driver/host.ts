@@ -3,8 +3,15 @@
  * container's process. The agent restarts while containers run on, so all state must be in the kernel or in files.
  */
 
-import type { ContainerSpec, CpuProfile, GivenDevice, RpcHandler, Verdict } from '@drvs/contracts';
-import { type RpcContext } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  type CpuProfile,
+  type GivenDevice,
+  type NodeNote,
+  type RpcContext,
+  type RpcHandler,
+  type Verdict,
+} from '@drvs/contracts';
 import type { Cgroup } from '../host/cgroups/cgroup-tree.js';
 import type { ImageBuilder } from '../host/images/image-job.js';
 import type { NetworkStatus } from '../host/network/slice-network.js';
@@ -13,7 +20,7 @@ import { type VersionedProgram } from '../host/program-versions.js';
 /** One for each kind on a node. */
 export interface DvosHost {
   /** Called often, so it runs and fetches nothing. The notes give obstacles and remedies to `drvs node show` and `drvs doctor`. */
-  fingerprint(): { isUsable: boolean; notes: string[]; cpu?: Partial<CpuProfile> };
+  fingerprint(): { isUsable: boolean; notes: NodeNote[]; cpu?: Partial<CpuProfile> };
   /** Runs the programs and trials that `fingerprint` reports. Called at the start and then regularly, so it repeats nothing that has passed. */
   prove(): Promise<void>;
   /** For `drvs doctor`, within 10 s: whether its guests can be saved and restored here. Nothing if they cannot run here. */

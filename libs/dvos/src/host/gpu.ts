@@ -1,3 +1,5 @@
+import { type Localizable } from '@drvs/contracts';
+
 /** What a container needs for one GPU. All paths are absolute and normal. */
 export interface Gpu {
   /** Such as `cdi:nvidia.com/gpu=0`. */
@@ -16,7 +18,7 @@ export interface Gpu {
 export interface GpuFindings {
   readonly gpus: Gpu[];
   /** Why files or devices cannot be used. */
-  readonly notes: string[];
+  readonly notes: Localizable[];
   /** Whether a device node is missing that NVIDIA's tools create. */
   readonly lacksNvidiaNodes?: true;
 }

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { type Localizable, msg } from '@drvs/contracts';
 
 /**
  * What this agent can do to keep a container apart from the host and from other containers besides control groups:
@@ -15,7 +16,7 @@ export interface Privileges {
   hasOwnUsers: boolean;
   users: UserRange | null;
   canGiveUpPrivileges: boolean;
-  notes: string[];
+  notes: Localizable[];
 }
 
 type Namespace = 'pid' | 'mount' | 'ipc' | 'uts' | 'user';
@@ -92,7 +93,7 @@ export function giveUpPrivileges(uid: number | null): string[] {
  * used only where it can reach them.
  */
 export function detectPrivileges(mustRead: readonly string[], mustEnter: readonly string[]): Privileges {
-  const notes: string[] = [];
+  const notes: Localizable[] = [];
   const failures: string[] = [];
   const found = CANDIDATES.find(({ unshare }) => {
     const failure = attempt([...unshare, '--', process.execPath, '--version']);
@@ -100,7 +101,7 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
     return failure === null;
   });
   if (!found) {
-    notes.push(`Containers share the host's namespaces (they see its processes): ${failures[0]}.`);
+    notes.push(msg`Containers share the host's namespaces (they see its processes): ${failures[0]}.`);
   }
   const isRoot = process.getuid?.() === 0;
   const range = userRange(readOr('/proc/self/uid_map', ''));
@@ -121,8 +122,7 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
     hasOwnUsers = failure === null;
     if (failure !== null) {
       notes.push(
-        `All containers run as the agent's user: a user of their own cannot reach what they need (${failure}). ` +
-          'Put the program and DRVS_DATA into folders that other users can traverse (mode 711 or 755).',
+        msg`All containers run as the agent's user: a user of their own cannot reach what they need (${failure}). Put the program and DRVS_DATA into folders that other users can traverse (mode 711 or 755).`,
       );
     }
   } else {
@@ -133,8 +133,7 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
     notes.push('Containers keep the right to gain privileges: setpriv (util-linux) is not usable here.');
   }
   notes.push(
-    "Containers share the host's network: they talk TCP to their DRVM's other containers under its key; " +
-      "each limits what it sends to its slice's network rate, if one is set.",
+    "Containers share the host's network: they talk TCP to their DRVM's other containers under its key; each limits what it sends to its slice's network rate, if one is set.",
   );
   return {
     namespaces: found?.namespaces ?? [],

@@ -3,6 +3,7 @@
  * One from a checkout also counts a program that it can fetch, so that `./drvs up` downloads nothing that is never used.
  */
 import { statSync } from 'node:fs';
+import { type Localizable, msg } from '@drvs/contracts';
 import { reasonOf } from '@drvs/drvmm-core/host';
 import { packagedPrograms } from './program-generations.js';
 import {
@@ -21,18 +22,20 @@ const RUN_TIMEOUT_MS = 30_000;
 export class ProgramChecks {
   /** The copies that a program had when it last ran. */
   readonly #passed = new Map<ProgramName, string>();
-  readonly #failures = new Map<ProgramName, string>();
+  readonly #failures = new Map<ProgramName, Localizable>();
 
   constructor(private readonly names: readonly ProgramName[]) {}
 
   /** Each with its remedy. Runs nothing. */
-  get obstacles(): string[] {
-    const failures = this.names.flatMap((name) => this.#failures.get(name) ?? []);
+  get obstacles(): Localizable[] {
+    const failed = this.names.filter((name) => this.#failures.has(name));
     // The programs of one package have one remedy, which is said once.
-    const remedyOf = (failure: string): string => failure.slice(failure.lastIndexOf('. Install'));
-    return failures.filter(
-      (failure, at) => failures.findIndex((each) => remedyOf(each) === remedyOf(failure)) === at,
-    );
+    const byRemedy = Map.groupBy(failed, (name) => String(remedyOf(name)));
+    return [...byRemedy.values()].map(([first]) => this.#failures.get(first!)!);
+  }
+
+  lacks(name: ProgramName): boolean {
+    return this.#failures.has(name);
   }
 
   get isPending(): boolean {
@@ -65,20 +68,26 @@ export class ProgramChecks {
   }
 }
 
-async function obstacleOf(name: ProgramName): Promise<string | undefined> {
-  const { debian, minVersion, remedy = `Install the package ${debian}.` } = sourceOf(name);
+function remedyOf(name: ProgramName): Localizable {
+  const { debian, remedy } = sourceOf(name);
+  return remedy ?? msg`Install the package ${debian}.`;
+}
+
+async function obstacleOf(name: ProgramName): Promise<Localizable | undefined> {
+  const { minVersion } = sourceOf(name);
+  const remedy = remedyOf(name);
   const usable = await usableProgram(name);
   const path = usable ?? candidates(name)[0];
-  if (path === undefined) return `${name} is not installed. ${remedy}`;
+  if (path === undefined) return msg`${name} is not installed. ${remedy}`;
   try {
     if (minVersion !== undefined && usable === undefined) {
       const version = await versionOf(path);
       if (compareVersions(version, minVersion) < 0)
-        return `${path} is version ${version}, older than ${minVersion}. ${remedy}`;
+        return msg`${path} is version ${version}, older than ${minVersion}. ${remedy}`;
     }
     await execute(path, [name === 'ip' ? '-V' : '--version'], { timeoutMs: RUN_TIMEOUT_MS });
   } catch (error) {
-    return `${path} cannot be executed (${reasonOf(error)}). ${remedy}`;
+    return msg`${path} cannot be executed (${reasonOf(error)}). ${remedy}`;
   }
-  return usable === undefined ? `${path} lacks a feature that DRVS needs. ${remedy}` : undefined;
+  return usable === undefined ? msg`${path} lacks a feature that DRVS needs. ${remedy}` : undefined;
 }

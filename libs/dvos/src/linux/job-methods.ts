@@ -1,5 +1,6 @@
 /** The job queue for the API. */
 
+import { msg } from '@drvs/contracts';
 import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
@@ -8,6 +9,7 @@ import { totalChargeOf } from './jobs/budgets.js';
 import { unfitAfterDrain } from './jobs/capacity.js';
 import { type DrainDeps, planDrain } from './jobs/drain-plan.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
+import { setDetail } from './jobs/job-detail.js';
 import { unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
 import { hasEnded, type Job } from './jobs/job-record.js';
@@ -108,7 +110,7 @@ export function jobMethods(
         deps,
         there.map((job) => ({ job })),
         (job) => {
-          job.detail = `requeued for the maintenance of ${node}`;
+          setDetail(job, msg`requeued for the maintenance of ${node}`);
           deps.runs.stop(job, 'PENDING');
         },
       );

@@ -1,10 +1,11 @@
 /** The job queue in a backup. A restore holds every job that it brings back, because the job may have run since. */
-import { type StoredAccount, withBody } from '@drvs/contracts';
+import { msg, type StoredAccount, withBody } from '@drvs/contracts';
 import { z } from 'zod';
 import type { OptionalMethods } from '../driver/methods.js';
 import { unless } from '../supervisor/files/directory.js';
 import type { People } from '../supervisor/people/people.js';
 import { Dependencies } from './jobs/dependencies.js';
+import { setDetail } from './jobs/job-detail.js';
 import { Payload } from './jobs/job-payloads.js';
 import { countOf, hasEnded, holdForOwner, Job, Submission } from './jobs/job-record.js';
 import type { JobTable } from './jobs/job-table.js';
@@ -12,7 +13,6 @@ import type { JobTable } from './jobs/job-table.js';
 /** A page ends with the submission that reaches either limit. */
 const PAGE_LENGTH = 512 * 1_024;
 const PAGE_SUBMISSIONS = 200;
-const RESTORED = 'restored from a backup';
 
 const Saved = z.object({ submission: Submission, jobs: z.array(Job), payload: Payload });
 type Saved = z.infer<typeof Saved>;
@@ -58,8 +58,8 @@ export function queueBackupMethods(
 }
 
 /** Whether `job.import` has held the job for its owner, and given the reason. */
-export const isRestored = ({ isHeld, adminHold, detail = '' }: Job): boolean =>
-  (adminHold?.coversUserHold ?? isHeld) === true && detail.startsWith(RESTORED);
+export const isRestored = ({ isHeld, adminHold, detailCode }: Job): boolean =>
+  (adminHold?.coversUserHold ?? isHeld) === true && detailCode === 'restored';
 
 /** Only batch jobs: the others belong to a command that waits for them. */
 async function exportPage(
@@ -124,7 +124,7 @@ async function restore(table: JobTable, { submission, jobs, payload }: Saved): P
 function rewind(job: Job, saved: Job, submission: Submission): Job {
   if (hasEnded(job)) {
     if (!mayRunAgain(job, submission) || !mayRunAgain(saved, submission)) return job;
-    holdForOwner(job, `${RESTORED}, after which it had ended as ${job.state}`);
+    holdForOwner(job, msg`restored from a backup, after which it had ended as ${job.state}`, 'restored');
     Object.assign(job, waitingAgain(job));
   } else holdForOwner(job);
   job.dependency = structuredClone(saved.dependency);
@@ -135,14 +135,15 @@ function rewind(job: Job, saved: Job, submission: Submission): Job {
 function recreate(saved: Job, submission: Submission): Job {
   const job: Job = { ...saved, ...waitingAgain(saved), splitFrom: undefined };
   if (!mayRunAgain(saved, submission)) {
-    const detail = 'it had started before the backup, and may not be requeued';
-    return { ...job, state: 'NODE_FAIL', endedAt: Date.now(), restarts: saved.restarts, detail };
+    setDetail(job, 'it had started before the backup, and may not be requeued');
+    return { ...job, state: 'NODE_FAIL', endedAt: Date.now(), restarts: saved.restarts };
   }
   holdForOwner(
     job,
     saved.run
-      ? `${RESTORED}; it had started, and a release runs it from its beginning`
-      : `${RESTORED}; it may have run since`,
+      ? 'restored from a backup; it had started, and a release runs it from its beginning'
+      : 'restored from a backup; it may have run since',
+    'restored',
   );
   return job;
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type NodeCheck, type NodeCheckItem } from '@drvs/contracts';
+import { DrvsError, msg, type NodeCheck, type NodeCheckItem, textFields } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma } from '../../gen/client.js';
 import { Database } from '../../platform/database/database.js';
@@ -68,8 +68,8 @@ export class BurnIn extends RecurringService {
       items = await checkNow(link, CHECK_WITHIN_MS);
     } catch (error) {
       if (link.peer.isClosed) throw error;
-      const { message } = DrvsError.from(error);
-      items = [{ name: 'cpu', passed: false, detail: `the check could not run: ${message}`, figures: {} }];
+      const text = msg`the check could not run: ${DrvsError.from(error).texts.message}`;
+      items = [{ name: 'cpu', passed: false, ...textFields('detail', text), figures: {} }];
     }
     await this.#record(link, items);
   }
@@ -118,9 +118,8 @@ function withSkew({ at, items }: NodeCheck, sentAt: number, onTheWayMs: number):
     return {
       ...item,
       passed: item.passed && !isFar,
-      detail: isFar
-        ? `it differs from the API's clock by ${skewMs} ms; synchronize it with NTP`
-        : item.detail,
+      ...(isFar &&
+        textFields('detail', msg`it differs from the API's clock by ${skewMs} ms; synchronize it with NTP`)),
       figures: { ...item.figures, skewMs },
     };
   });

@@ -1,4 +1,4 @@
-import type { Page } from '@drvs/contracts';
+import { msg, NodeInventory, notesOf, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Slice as SliceRow } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -14,16 +14,14 @@ import type { Node, Slice } from './nodes.types.js';
 export function nodeObject(row: NodeRow, actor: Actor): Node {
   const { enforcement, ...view } = nodeDetailViewOf(row, actor);
   const { cpu, memory, namespaces, user, notes } = enforcement;
+  const limits = msg`cpu: ${cpu}, memory: ${memory}, namespaces: ${namespaces.join('+') || 'none'}, ${user}`;
+  const inventory = NodeInventory.safeParse(row.inventory).data;
+  const aboutNode = notesOf(inventory ?? { enforcement }).filter(({ kind }) => kind === undefined);
   return {
     ...view,
     labels: Object.entries(view.labels).map(([key, value]) => ({ key, value })),
-    isolation: [
-      `cpu: ${cpu}`,
-      `memory: ${memory}`,
-      `namespaces: ${namespaces.join('+') || 'none'}`,
-      user,
-      ...notes,
-    ].join(', '),
+    isolation: [limits, ...notes].join(', '),
+    isolationTexts: [limits, ...aboutNode.map(({ text }) => text)],
     slices: row.slices.map((slice) => sliceObject(slice, row, slice.drvm.name, slice.tenant.name)),
   };
 }

@@ -6,6 +6,7 @@ import {
   type NodeDetailView,
   NodeInventory,
   type NodeView,
+  notesOf,
   RESOURCE_CLASSES,
   ResourceAmounts,
 } from '@drvs/contracts';
@@ -191,7 +192,7 @@ export function nodeDetailViewOf(row: NodeRow, actor: Actor, now = Date.now()): 
     interfaces: found?.interfaces ?? [],
     devices: found?.devices ?? [],
     traits: seesWholeCluster(actor) ? traitsOf(row) : [],
-    kinds: found ? kindsOf(traitsOf(row), found.enforcement.notes) : [],
+    kinds: found ? kindsOf(traitsOf(row), notesOf(found)) : [],
     enforcement: inventory.success
       ? inventory.data.enforcement
       : {

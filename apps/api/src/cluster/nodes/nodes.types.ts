@@ -2,6 +2,7 @@ import {
   AllocationView,
   Device,
   DrvmView,
+  LocalizableView,
   NeighboursView,
   NetworkInterface,
   NodeDetailView,
@@ -35,6 +36,9 @@ export const Node = objectType(
         .describe('unknown only in a map of the past'),
       labels: z.array(z.object({ key: z.string(), value: z.string() })),
       isolation: z.string().describe('How the node enforces the limits of containers'),
+      isolationTexts: z
+        .array(LocalizableView)
+        .describe('The same and the notes about the node, for translation'),
       slices: z.array(Slice.schema),
       interfaces: z.array(NetworkInterface),
       devices: z.array(Device),

@@ -1,4 +1,12 @@
-import { DrvsError, msg, requireFeature, type WaitingView } from '@drvs/contracts';
+import {
+  DrvsError,
+  type Localizable,
+  msg,
+  requireFeature,
+  reviveMessage,
+  textFields,
+  type WaitingView,
+} from '@drvs/contracts';
 import { fairOrder, type PlacementRefusal, type WaitingDemand } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma, WaitingRequest } from '../../gen/client.js';
@@ -69,7 +77,12 @@ export class QueueService extends RecurringService {
       if (!vmSpecAsked(input) && input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
       if (input.replicate) requireReplicas(input);
       return {
-        waiting: await this.#enqueue(actor, input, startsAt, `its lease begins at ${startsAt.toISOString()}`),
+        waiting: await this.#enqueue(
+          actor,
+          input,
+          startsAt,
+          msg`its lease begins at ${startsAt.toISOString()}`,
+        ),
       };
     }
     try {
@@ -77,7 +90,7 @@ export class QueueService extends RecurringService {
     } catch (error) {
       if (asked.whenFull !== 'wait' || !isForNow(error)) throw error;
       const input = withDefaults(asked, await this.site.defaultDvos());
-      return { waiting: await this.#enqueue(actor, input, null, (error as DrvsError).message) };
+      return { waiting: await this.#enqueue(actor, input, null, (error as DrvsError).texts.message) };
     }
   }
 
@@ -114,7 +127,11 @@ export class QueueService extends RecurringService {
     const count = await this.database.as(actor, async (tx) => {
       const done = await tx.waitingRequest.updateMany({
         where: { id: before.id, state: 'waiting' },
-        data: { state: 'cancelled', endedAt: new Date(), reason: `cancelled by ${actorLabel(actor)}` },
+        data: {
+          state: 'cancelled',
+          endedAt: new Date(),
+          ...reasonColumns(msg`cancelled by ${actorLabel(actor)}`),
+        },
       });
       if (done.count > 0) {
         const row = await tx.waitingRequest.findUniqueOrThrow({ where: { id: before.id } });
@@ -140,7 +157,7 @@ export class QueueService extends RecurringService {
     actor: Actor,
     input: SettledDrvm,
     notBefore: Date | null,
-    reason: string,
+    reason: Localizable,
   ): Promise<WaitingView> {
     if (input.candidate !== undefined) {
       throw new DrvsError('InvalidInput', 'a request that names a candidate cannot be queued', {
@@ -181,7 +198,7 @@ export class QueueService extends RecurringService {
             actor: { ...actor },
             requestedBy: actorLabel(actor),
             notBefore,
-            reason: reason.slice(0, REASON_LENGTH),
+            ...reasonColumns(reason),
           },
         });
         await recordEvent(tx, {
@@ -267,12 +284,12 @@ export class QueueService extends RecurringService {
       await this.#end(row, 'admitted', 'there was room', drvm.id, operation.id);
       return true;
     } catch (error) {
-      const { message } = DrvsError.from(error);
+      const { message } = DrvsError.from(error).texts;
       if (!(error instanceof DrvsError)) throw error;
       if (isForNow(error)) {
         await this.database.unrestricted.waitingRequest.updateMany({
           where: { id: row.id, state: 'waiting' },
-          data: { reason: message.slice(0, REASON_LENGTH) },
+          data: reasonColumns(message),
         });
         return false;
       }
@@ -296,14 +313,14 @@ export class QueueService extends RecurringService {
   async #end(
     row: WaitingRequest,
     state: 'admitted' | 'refused',
-    reason: string,
+    reason: Localizable,
     drvmId: string | null,
     operationId: string | null,
   ): Promise<void> {
     await this.database.system(async (tx: Transaction) => {
       const { count } = await tx.waitingRequest.updateMany({
         where: { id: row.id, state: 'waiting' },
-        data: { state, reason: reason.slice(0, REASON_LENGTH), endedAt: new Date(), drvmId, operationId },
+        data: { state, ...reasonColumns(reason), endedAt: new Date(), drvmId, operationId },
       });
       if (count === 0) return;
       const tenant = await tx.tenant.findUnique({ where: { id: row.tenantId }, select: { name: true } });
@@ -391,7 +408,7 @@ export class QueueService extends RecurringService {
       name: row.name,
       state: row.state as WaitingView['state'],
       position: row.state === 'waiting' ? order.indexOf(row.id) + 1 : null,
-      reason: row.reason,
+      ...textFields('reason', reviveMessage(row.reason, row.reasonText)),
       attempts: row.attempts,
       notBefore: row.notBefore?.toISOString() ?? null,
       nextLookAt: row.state === 'waiting' ? row.nextLookAt.toISOString() : null,
@@ -413,6 +430,11 @@ function isForNow(error: unknown): boolean {
   const over = (error.details?.over ?? []) as { requested: number; quota: number }[];
   return over.every(({ requested, quota }) => requested <= quota);
 }
+
+const reasonColumns = (reason: Localizable) => ({
+  reason: String(reason).slice(0, REASON_LENGTH),
+  reasonText: reason,
+});
 
 function turnOf(row: WaitingRequest): WaitingTurn {
   return {

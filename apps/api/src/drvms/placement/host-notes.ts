@@ -1,4 +1,4 @@
-import { DrvsError, msg, NodeInventory } from '@drvs/contracts';
+import { DrvsError, joinMessages, msg, NodeInventory, notesOf, revive } from '@drvs/contracts';
 import type { PlacementRefusal } from '@drvs/policy';
 import { reworded } from '../../operations/reworded.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -22,11 +22,12 @@ export async function withHostNotes(
     where: { name: { in: unfit.map(({ node }) => node) } },
     select: { name: true, inventory: true },
   });
-  const prefix = `${dvos}: `;
   const causes = unfit.map(({ node, reason }) => {
     const inventory = NodeInventory.safeParse(nodes.find(({ name }) => name === node)?.inventory).data;
-    const notes = inventory?.enforcement.notes.filter((note) => note.startsWith(prefix)) ?? [];
-    return `${node}: ${notes.map((note) => note.slice(prefix.length)).join(', ') || reason}`;
+    const texts = (inventory ? notesOf(inventory) : [])
+      .filter(({ kind, code }) => kind === dvos && code !== 'no-migration')
+      .map(({ text }) => revive(text));
+    return msg`${node}: ${joinMessages(texts, ', ') || reason}`;
   });
-  return reworded(error, msg`${error.texts.message} (${causes.join('; ')})`);
+  return reworded(error, msg`${error.texts.message} (${joinMessages(causes, '; ')})`);
 }

@@ -5,7 +5,10 @@ import {
   msg,
   type NodeCheckItem,
   NodeInventory,
+  notesOf,
   type ResourceAmounts,
+  revive,
+  reviveMessage,
 } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { versionRefusal } from '../../cluster/agents/agent-version.js';
@@ -62,10 +65,13 @@ export function checkDownNode({ name, agentVersion }: CheckedNode, version: stri
     : agentIsDown(name, msg`it is down`);
 }
 
-function clockOf({ passed, detail, figures }: NodeCheckItem): Verdict {
+function clockOf({ passed, detail, detailText, figures }: NodeCheckItem): Verdict {
   return passed
     ? ok(msg`${figures.skewMs} ms from the API's clock`)
-    : failed(detail, msg`Run chrony or systemd-timesyncd on the node and on the API host.`);
+    : failed(
+        reviveMessage(detail, detailText),
+        msg`Run chrony or systemd-timesyncd on the node and on the API host.`,
+      );
 }
 
 function cgroupsOf({ enforcement: { cpu, memory } }: NodeInventory): Verdict {
@@ -76,10 +82,14 @@ function cgroupsOf({ enforcement: { cpu, memory } }: NodeInventory): Verdict {
   );
 }
 
-function diskOf({ passed, detail }: NodeCheckItem, { host }: NodeInventory, used: unknown): Verdict {
+function diskOf(
+  { passed, detail, detailText }: NodeCheckItem,
+  { host }: NodeInventory,
+  used: unknown,
+): Verdict {
   if (!passed)
     return failed(
-      detail,
+      reviveMessage(detail, detailText),
       msg`Check the disk and the permissions of the data folder; drain the node meanwhile.`,
     );
   const { diskGiB = 0 } = used as Partial<ResourceAmounts>;
@@ -90,14 +100,14 @@ function diskOf({ passed, detail }: NodeCheckItem, { host }: NodeInventory, used
 }
 
 /** For what the node does not check itself. A site that does not use `linux` needs neither, so these only warn. */
-function linuxOf({ traits, enforcement: { notes } }: NodeInventory): Verdicts {
+function linuxOf(inventory: NodeInventory): Verdicts {
   const remedy = msg`For linux DRVMs, see docs/operating/linux-nodes.md.`;
-  const pool = traits.find((trait) => trait.startsWith('pool:'));
-  const obstacle = notes.find((note) => note.startsWith('linux: ') || note.includes('cannot migrate here'));
+  const pool = inventory.traits.find((trait) => trait.startsWith('pool:'));
+  const obstacle = notesOf(inventory).find(({ kind }) => kind === 'linux');
   return {
     pool: pool ? ok(pool) : warning(msg`it has no storage pool`, remedy),
     checkpoints: obstacle
-      ? warning(obstacle, remedy)
+      ? warning(revive(obstacle.text), remedy)
       : ok(msg`nothing is known to be missing; CRIU is tried at the first checkpoint`),
   };
 }

@@ -50,7 +50,7 @@ export class Upgrades {
     await this.#requireNoOldContainers(seen);
     const policy = policyOf(await this.settings.kept());
     const nodes: UpgradeNodeView[] = [];
-    const reasons = new Map<string, string>();
+    const reasons = new Map<string, Stay>();
     for (const node of seen.nodes) {
       const view = nodeStep(node, seen, version);
       nodes.push(view);
@@ -158,7 +158,7 @@ export class Upgrades {
     return (await node.count({ where })) > 0 ? latest : null;
   }
 
-  async #restarts(seen: Observation, reasons: ReadonlyMap<string, string>): Promise<UpgradeRestartView[]> {
+  async #restarts(seen: Observation, reasons: ReadonlyMap<string, Stay>): Promise<UpgradeRestartView[]> {
     const drvms = await this.database.unrestricted.drvm.findMany({
       where: { id: { in: [...reasons.keys()] }, wantedState: 'running' },
       select: { id: true, name: true, tenant: { select: { name: true } } },
@@ -169,7 +169,7 @@ export class Upgrades {
       drvmId: id,
       tenant: tenant.name,
       processes: seen.processes.get(id)?.length ?? 0,
-      reason: reasons.get(id)!,
+      ...reasons.get(id)!,
     }));
   }
 }
@@ -190,6 +190,8 @@ function nodeStep(node: LiveNode, { atMs }: Observation, version: string): Upgra
   };
 }
 
+type Stay = Pick<UpgradeRestartView, 'reason' | 'node' | 'rule'>;
+
 /** By DRVM, why a drain of the node would leave its outdated container there. */
 function staying(
   node: LiveNode,
@@ -197,7 +199,7 @@ function staying(
   policy: PlannerPolicy,
   version: string,
   options: UpgradePlanRequest,
-): [drvmId: string, reason: string][] {
+): [drvmId: string, reason: Stay][] {
   const wish = { kind: 'drain', nodeId: node.id, remove: false, ...options } as const;
   const { steps, rejected } = clusterPlan(seen, policy, wish, true);
   const moved = new Set(
@@ -209,7 +211,14 @@ function staying(
     .filter((slice) => isOutdated(slice, version) && !moved.has(slice.drvmId) && !seen.busy.has(slice.drvmId))
     .map(({ drvmId }) => {
       const name = seen.drvms.find(({ id }) => id === drvmId)?.name;
-      const why = rejected.find(({ what }) => what === `${name}@${node.name}`)?.reason;
-      return [drvmId, `it cannot leave ${node.name}${why ? `: ${why}` : ''}`];
+      const why = rejected.find(({ what }) => what === `${name}@${node.name}`);
+      return [
+        drvmId,
+        {
+          reason: `it cannot leave ${node.name}${why ? `: ${why.reason}` : ''}`,
+          node: node.name,
+          rule: why?.rule,
+        },
+      ];
     });
 }

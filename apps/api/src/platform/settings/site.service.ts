@@ -1,4 +1,4 @@
-import { type SiteView, STILL_TRYING } from '@drvs/contracts';
+import { type SiteView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../access/actor.js';
 import { Database } from '../database/database.js';
@@ -17,7 +17,7 @@ const CONCERNS = {
 /** A node withdraws the kind while its pool is away, so a DRVM of that kind counts too, as does a node that is still starting. */
 const HAS_LINUX = {
   name: 'site-has-linux',
-  text: `SELECT FROM node WHERE 'dvos:linux' = ANY(found_traits || traits) OR inventory -> 'enforcement' -> 'notes' ? $1
+  text: `SELECT FROM node WHERE 'dvos:linux' = ANY(found_traits || traits) OR inventory -> 'notes' @> '[{"kind": "linux", "code": "pending"}]'
     UNION ALL SELECT FROM drvm WHERE dvos = 'linux' LIMIT 1`,
 };
 
@@ -44,9 +44,7 @@ export class SiteService {
 
   async defaultDvos(): Promise<DefaultDvos> {
     const wanted = await this.settings.get('site.defaultDvos');
-    const lacksLinux =
-      wanted === 'linux' &&
-      (await this.database.readSystem(HAS_LINUX, [`linux: ${STILL_TRYING}`])).length === 0;
+    const lacksLinux = wanted === 'linux' && (await this.database.readSystem(HAS_LINUX, [])).length === 0;
     return { defaultDvos: lacksLinux ? 'mol' : wanted, lacksLinux };
   }
 }

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { type Localizable, msg } from '@drvs/contracts';
 import { readText } from '../sysfs.js';
 import { CgroupTree, type Controller, type ControllerPlace } from './cgroup-tree.js';
 
@@ -14,7 +15,7 @@ import { CgroupTree, type Controller, type ControllerPlace } from './cgroup-tree
 export interface CgroupFindings {
   tree: CgroupTree;
   /** Why a controller cannot be used, and what to do. */
-  notes: string[];
+  notes: Localizable[];
 }
 
 export interface CgroupMount {
@@ -64,7 +65,7 @@ export async function detectCgroups(scope: string): Promise<CgroupFindings> {
   const mounts = parseCgroupMounts(readFileSync('/proc/self/mounts', 'utf8'));
   const own = parseOwnCgroups(readFileSync('/proc/self/cgroup', 'utf8'));
   const places: ControllerPlace[] = [];
-  const notes: string[] = [];
+  const notes: Localizable[] = [];
   for (const controller of WANTED) {
     const failures: string[] = [];
     const place = await firstThatWorks(candidates(controller, mounts, own, scope), failures);
@@ -72,8 +73,7 @@ export async function detectCgroups(scope: string): Promise<CgroupFindings> {
     else if (controller !== 'cpuacct') {
       const why = failures.length > 0 ? failures.join('; ') : 'no hierarchy with it is mounted';
       notes.push(
-        `${controller} is not limited by control groups: ${why}. ` +
-          'Run the agent as root on the host, or in a control group delegated to it (systemd: Delegate=yes).',
+        msg`${controller} is not limited by control groups: ${why}. Run the agent as root on the host, or in a control group delegated to it (systemd: Delegate=yes).`,
       );
     }
   }

@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
+import { type Localizable, msg } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { AGENT_LEAF, parseOwnCgroups } from './detect.js';
 
@@ -20,7 +21,7 @@ const ownGroup = (): string => parseOwnCgroups(readFileSync('/proc/self/cgroup',
  *
  * @returns notes for the operator
  */
-export async function enterContainerScope(scope: string): Promise<string[]> {
+export async function enterContainerScope(scope: string): Promise<Localizable[]> {
   const uid = process.getuid?.();
   if (!uid || !existsSync('/run/systemd/system') || !existsSync('/sys/fs/cgroup/cgroup.controllers'))
     return [];
@@ -62,6 +63,6 @@ export async function enterContainerScope(scope: string): Promise<string[]> {
   }
   if (!before.endsWith('.service')) return [];
   return [
-    `Containers have no systemd unit of their own: with Delegate=yes the agent's service cannot restart while they run. Install ${CONTAINERS_UNIT} (docs/operating/limits-and-isolation.md).`,
+    msg`Containers have no systemd unit of their own: with Delegate=yes the agent's service cannot restart while they run. Install ${CONTAINERS_UNIT} (docs/operating/limits-and-isolation.md).`,
   ];
 }

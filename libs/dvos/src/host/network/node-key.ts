@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { type Localizable, msg } from '@drvs/contracts';
 import { reasonOf } from '@drvs/drvmm-core/host';
 import { writeDurably } from '@drvs/drvmm-core/storage';
 import { execute, program } from '../programs.js';
@@ -15,7 +16,7 @@ const UNSUPPORTED = /Unknown device type|not supported/;
 export class NodeKey {
   publicKey: string | undefined;
   /** Why it has none, for `drvs node show`. */
-  notes: string[] = [];
+  notes: Localizable[] = [];
   #privateKey = '';
 
   constructor(private readonly path: string) {
@@ -42,7 +43,7 @@ export class NodeKey {
       if (isUnsupported) rmSync(this.path, { force: true });
       const cause = isUnsupported ? 'the kernel has no WireGuard' : reasonOf(error);
       if (!existsSync(this.path))
-        this.notes = [`The private networks of DRVMs on this node are not encrypted: ${cause}.`];
+        this.notes = [msg`The private networks of DRVMs on this node are not encrypted: ${cause}.`];
     }
     this.#read();
   }

@@ -1,4 +1,4 @@
-import { DrvsError, type Verdict } from '@drvs/contracts';
+import { DrvsError, msg, type Verdict } from '@drvs/contracts';
 import { POOL_MARKER, poolIdIn } from '@drvs/drvmm-core/storage';
 import { nfsProblem } from './nfs-options.js';
 import { runOnPool, unlessHung } from './pool-command.js';
@@ -38,7 +38,7 @@ export class PoolHealth {
   #probe: Promise<void> | null = null;
 
   constructor(private readonly path: string) {
-    this.state = new DrvsError('Timeout', `the storage pool ${path} has not responded yet`);
+    this.state = new DrvsError('Timeout', msg`the storage pool ${path} has not responded yet`);
   }
 
   /** Updates `state`. @param isThorough repeats what is otherwise tested only until the pool is usable */
@@ -70,11 +70,15 @@ export class PoolHealth {
       return poolIdIn(marker.join('\n'), this.path);
     }
     if (code === NO_MARKER) {
-      throw new DrvsError('StateConflict', `${this.path} is not a storage pool: it has no ${POOL_MARKER}`, {
-        hint: 'Mount the pool there. For a new pool, run the agent once with `init-pool`.',
-      });
+      throw new DrvsError(
+        'StateConflict',
+        msg`${this.path} is not a storage pool: it has no ${POOL_MARKER}`,
+        {
+          hint: 'Mount the pool there. For a new pool, run the agent once with `init-pool`.',
+        },
+      );
     }
-    throw new DrvsError('StateConflict', `the storage pool ${this.path} cannot be read: ${error}`, {
+    throw new DrvsError('StateConflict', msg`the storage pool ${this.path} cannot be read: ${error}`, {
       hint: 'Mount the pool there.',
     });
   }

@@ -13,7 +13,9 @@ import { join } from 'node:path';
 import {
   type ContainerSpec,
   DrvsError,
+  joinMessages,
   LINUX_UIDS_PER_DRVM,
+  type Localizable,
   MOOSEFS_TRAIT,
   msg,
   quotaStepOf,
@@ -146,10 +148,11 @@ export class Pool {
   }
 
   /** Why it cannot be used. */
-  get notes(): string[] {
+  get notes(): Localizable[] {
     const { state } = this.#health;
     if (typeof state === 'string') return [];
-    return [`${state.message}. ${state.hint ?? ''}`.trim()];
+    const { message, hint } = state.texts;
+    return [hint ? joinMessages([message, hint], '. ') : message];
   }
 
   /** For `drvs doctor`. @returns nothing on a node without a pool */

@@ -1,8 +1,17 @@
 /** The host half of the `linux` driver. */
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
-import type { ContainerSpec, Verdict } from '@drvs/contracts';
-import { HomeConversion, OpenForWriting, type RpcContext, STILL_TRYING } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  HomeConversion,
+  type Localizable,
+  type NodeNote,
+  OpenForWriting,
+  obstacleNote,
+  pendingNote,
+  type RpcContext,
+  type Verdict,
+} from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import { hostMounts } from '../../host/mount-table.js';
@@ -38,21 +47,21 @@ export class LinuxHost implements DvosHost {
 
   readonly #programChecks = new ProgramChecks(['runc', 'cc', 'ip', 'nft']);
   /** Only an agent from the package has the programs for a trial before its first DRVM. */
-  #trial: 'pending' | 'passed' | { obstacle: string } = packagedPrograms() ? 'pending' : 'passed';
+  #trial: 'pending' | 'passed' | { obstacle: Localizable } = packagedPrograms() ? 'pending' : 'passed';
 
   constructor(node: NodeResources) {
     this.#node = linuxNode(node);
   }
 
-  fingerprint(): { isUsable: boolean; notes: string[] } {
+  fingerprint(): { isUsable: boolean; notes: NodeNote[] } {
     const obstacles = [...this.#hostObstacles(), ...this.#node.pool.notes];
     if (typeof this.#trial === 'object') obstacles.push(this.#trial.obstacle);
     // Slices that outlived a former agent are proof enough meanwhile.
     const isPending = this.#programChecks.isPending || this.#trial === 'pending';
-    if (obstacles.length === 0 && isPending && this.list().length === 0) obstacles.push(STILL_TRYING);
-    // The API finds obstacles by this prefix.
-    const notes = obstacles.map((obstacle) => `linux: ${obstacle}`);
-    return { isUsable: obstacles.length === 0, notes: [...notes, ...this.#node.criu.notes] };
+    const notes = obstacles.map((obstacle) => obstacleNote('linux', obstacle));
+    if (notes.length === 0 && isPending && this.list().length === 0) notes.push(pendingNote('linux'));
+    const limits = this.#node.criu.notes.map((text) => ({ kind: 'linux', code: 'no-migration', text }));
+    return { isUsable: notes.length === 0, notes: [...notes, ...limits] };
   }
 
   async prove(): Promise<void> {
@@ -67,7 +76,7 @@ export class LinuxHost implements DvosHost {
     if (this.list().length === 0) this.#node.hierarchies.prune();
   }
 
-  #hostObstacles(): string[] {
+  #hostObstacles(): Localizable[] {
     return [...missingSupport(this.#node.hierarchies, this.#node), ...this.#programChecks.obstacles];
   }
 

@@ -1,7 +1,7 @@
 /** Tries runc and CRIU on a node before it has a DRVM, so that a fault shows when the node joins. */
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { hostUidOf } from '@drvs/contracts';
+import { hostUidOf, type Localizable, msg } from '@drvs/contracts';
 import { reasonOf } from '@drvs/drvmm-core/host';
 import { initProgramFolder } from '../../supervisor/host/init-program.js';
 import { makeFolder, sliceFolder } from '../../supervisor/host/slice-folder.js';
@@ -15,12 +15,12 @@ import type { LinuxNode } from './node.js';
 const FIRST_UID = hostUidOf({ number: -1 }, 0);
 
 /** @returns why the node cannot start a container, with the remedy; nothing if it can */
-export async function tryContainer(node: LinuxNode): Promise<string | undefined> {
+export async function tryContainer(node: LinuxNode): Promise<Localizable | undefined> {
   try {
     await probeNode(node);
     return undefined;
   } catch (error) {
-    return `a trial container did not start (${reasonOf(error)}). Look for denials of AppArmor or SELinux in the kernel's log, and check that /var/lib is not mounted noexec.`;
+    return msg`a trial container did not start (${reasonOf(error)}). Look for denials of AppArmor or SELinux in the kernel's log, and check that /var/lib is not mounted noexec.`;
   }
 }
 

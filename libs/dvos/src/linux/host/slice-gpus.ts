@@ -46,7 +46,7 @@ export function attachedGpus(
   return keys.map((key) => {
     const gpu = found?.gpus.find((each) => each.key === key);
     if (gpu) return gpu;
-    throw unusable(key, found?.notes[0] ?? 'no CDI file describes it');
+    throw unusable(key, found?.notes[0]?.toString() ?? 'no CDI file describes it');
   });
 }
 

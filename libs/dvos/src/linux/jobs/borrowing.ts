@@ -1,13 +1,13 @@
 /** The borrower's side of loans: asks for room for preemptible jobs, and takes a job off a loan that is recalled. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { type NodeAmounts, placeJob, scheduleJobs } from '@drvs/policy';
 import type { Params, Result } from '../../driver/methods.js';
 import type { CapacityDeps } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
-import { hasEnded, isRunning, type Job, RECALL, REQUEUED } from './job-record.js';
+import { hasEnded, isRunning, type Job, RECALL, requeuedAtRecall } from './job-record.js';
 import type { JobSaves } from './job-save.js';
 import { allTasksOf, heldPartsOf } from './job-tasks.js';
 import { borrowedRooms } from './loans.js';
@@ -32,7 +32,7 @@ interface LoanState {
   isLeaving?: boolean;
   isReturned?: boolean;
   /** Why the job could not leave. */
-  failure?: string;
+  failure?: Localizable;
 }
 
 type Deps = CapacityDeps &
@@ -77,7 +77,7 @@ export class Borrowing {
       if (job?.state === 'RUNNING')
         await saves.save(job, RECALL).catch((error: unknown) => {
           if (!mayRequeue) throw error;
-          runs.stop(job, 'PENDING', REQUEUED + DrvsError.from(error).message);
+          runs.stop(job, 'PENDING', requeuedAtRecall(DrvsError.from(error).texts.message), 'recalled');
         });
   }
 
@@ -100,7 +100,7 @@ export class Borrowing {
     }
     if (recallInMs === undefined || job.state !== 'RUNNING') return false;
     if (recallInMs <= GRACE_MS)
-      runs.stop(job, 'PENDING', REQUEUED + (state.failure ?? 'it was not saved in time'));
+      runs.stop(job, 'PENDING', requeuedAtRecall(state.failure ?? 'it was not saved in time'), 'recalled');
     else if (!state.isLeaving) void this.#leave(job, nodes, state);
     return false;
   }
@@ -111,7 +111,7 @@ export class Borrowing {
     try {
       await this.deps.saves.save(job, RECALL).catch((error: unknown) => this.#moveOff(job, nodes, error));
     } catch (error) {
-      state.failure = DrvsError.from(error).message;
+      state.failure = DrvsError.from(error).texts.message;
       await sleep(RETRY_MS, undefined, { ref: false });
     }
     state.isLeaving = false;

@@ -1,5 +1,5 @@
 /** The hours that projects were charged, and whether their budgets let a job start. */
-import { MAX_PROJECT_NAME_LENGTH, type Project, type ProjectCharge } from '@drvs/contracts';
+import { MAX_PROJECT_NAME_LENGTH, msg, type Project, type ProjectCharge } from '@drvs/contracts';
 import type { JobDeps } from './job-deps.js';
 import { type Job, type Submission, sizeOf } from './job-record.js';
 import { type Account, type Amounts, addTo } from './job-usage.js';
@@ -63,12 +63,12 @@ export class Budgets {
     if (!isMember(this.deps, project, submission))
       return {
         reason: 'AccountNotAllowed',
-        detail: `${submission.user} is no longer in the project ${name}`,
+        detail: msg`${submission.user} is no longer in the project ${name}`,
       };
     const charged = totalChargeOf(this.deps, project);
     const spent = (reason: string, budget: string): Obstacle => ({
       reason,
-      detail: `the project ${name} has used its budget of ${budget} hours`,
+      detail: msg`the project ${name} has used its budget of ${budget} hours`,
     });
     if (charged.cpuHours >= cpuHours) return spent('AssocGrpCPUMinutesLimit', `${cpuHours} CPU`);
     return needsGpus && charged.gpuHours >= gpuHours

@@ -1,5 +1,6 @@
-import type { JobAction } from '@drvs/contracts';
+import { type JobAction, msg } from '@drvs/contracts';
 import type { JobDeps } from './job-deps.js';
+import { setDetail } from './job-detail.js';
 import { requeue } from './job-end.js';
 import { JobError } from './job-error.js';
 import type { MailDeps } from './job-mail.js';
@@ -47,7 +48,7 @@ export function controlJobs(
   if (action === 'cancel')
     return changeJobs(deps, selections, (job) => {
       noteDecision(deps, actor, job, 'cancel');
-      runs.stop(job, 'CANCELLED', `cancelled by ${actor.user}`);
+      runs.stop(job, 'CANCELLED', msg`cancelled by ${actor.user}`);
     });
   if (selections.length === 0)
     throw conflict(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
@@ -57,7 +58,7 @@ export function controlJobs(
   return changeJobs(deps, selections, (job) => {
     if (action === 'release') return release(deps, actor, job);
     if (action !== 'requeue') return hold(deps, actor, job, action);
-    job.detail = `requeued by ${actor.user}`;
+    setDetail(job, msg`requeued by ${actor.user}`);
     job.decided = job.decided?.filter((name) => name !== 'cancel');
     if (isRunning(job) || isSaved(job)) runs.stop(job, 'PENDING');
     else requeue(deps, job);

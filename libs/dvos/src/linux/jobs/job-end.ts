@@ -1,5 +1,5 @@
 /** Records how a job has ended: its state, a line in its output, its person's usage, and mail. */
-import type { JobState } from '@drvs/contracts';
+import { type JobState, type Localizable, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { shareOf } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
@@ -7,10 +7,11 @@ import { SIGTERM } from '../../processes/signals.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { jobSlices } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
+import { setDetail } from './job-detail.js';
 import { filesOf } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import { taskOutputOf } from './job-output.js';
-import { elapsedMsOf, hostOf, type Job, REQUEUED } from './job-record.js';
+import { elapsedMsOf, hostOf, type Job, requeuedAtRecall } from './job-record.js';
 import { measure, tasksOf } from './job-tasks.js';
 import { addCharge } from './job-usage.js';
 import { formatInstant } from './times.js';
@@ -42,16 +43,16 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
     const hasSucceeded = !run.stop!.state && run.exit?.code === 0 && run.exit.signal === 0;
     run.stop!.state = run.hasMemoryKills ? 'OUT_OF_MEMORY' : hasSucceeded ? 'COMPLETED' : 'FAILED';
   }
-  if (run.stop!.state === 'OUT_OF_MEMORY') job.detail = memoryKillOf(job);
+  if (run.stop!.state === 'OUT_OF_MEMORY') setDetail(job, memoryKillOf(job));
   const files = filesOf(job, table.submissionOf(job));
   if (files && tasks[0]) {
     // The task has output of its own only if the script's files could not be opened.
     const own = await taskOutputOf(tasks[0]).catch(logFailure('reading why a job failed'));
-    job.detail =
-      own?.text
-        .replace(/^.*?error: /, '')
-        .trim()
-        .slice(0, MAX_DETAIL_CHARACTERS) || job.detail;
+    const complaint = own?.text
+      .replace(/^.*?error: /, '')
+      .trim()
+      .slice(0, MAX_DETAIL_CHARACTERS);
+    if (complaint) setDetail(job, complaint);
     const note = noteOf(job);
     if (note) await writeNote(deps, job, note);
   }
@@ -69,17 +70,17 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
 function noteRecall(job: Job, tasks: readonly Task[]): void {
   const stop = job.run!.stop!;
   if (![undefined, 'FAILED', 'PENDING'].includes(stop.state)) return;
-  const wasRequeuedInTime = stop.state === 'PENDING' && job.detail?.startsWith(REQUEUED);
+  const wasRequeuedInTime = stop.state === 'PENDING' && job.detailCode === 'recalled';
   if (!wasRequeuedInTime) {
     if (!tasks.some(({ record }) => record.isReclaimed)) return;
     stop.state = 'PENDING';
-    job.detail = `${REQUEUED}the memory was taken back before it was saved`;
+    setDetail(job, requeuedAtRecall('the memory was taken back before it was saved'), 'recalled');
   }
   job.recalls = (job.recalls ?? 0) + 1;
 }
 
-const memoryKillOf = ({ run }: Job): string =>
-  `a process was killed at the job’s limit of ${run!.parts[0]!.memoryMiB} MiB`;
+const memoryKillOf = ({ run }: Job): Localizable =>
+  msg`a process was killed at the job’s limit of ${run!.parts[0]!.memoryMiB} MiB`;
 
 /** Once per run. The job may go on, or wait for the killed process until its time is up. */
 export async function reportMemoryKill(deps: EndDeps, job: Job): Promise<void> {
@@ -88,7 +89,7 @@ export async function reportMemoryKill(deps: EndDeps, job: Job): Promise<void> {
   run.hasMemoryKills = true;
   const cause = memoryKillOf(job);
   // The reason of a cancellation or a requeue stays.
-  if (!run.stop || job.detail === undefined) job.detail = cause;
+  if (!run.stop || job.detail === undefined) setDetail(job, cause);
   deps.jobs.table.saveLater(job);
   await writeNote(
     deps,

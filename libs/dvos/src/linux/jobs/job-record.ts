@@ -1,6 +1,17 @@
 /** Jobs as they are stored. New fields must be optional, or the journal's version must change. Times are in ms since 1970. */
-import { JobRequest, JobState, PREEMPTIBLE_QOS, TaskAccount } from '@drvs/contracts';
+import {
+  JobRequest,
+  JobState,
+  type Localizable,
+  LocalizableView,
+  msg,
+  PREEMPTIBLE_QOS,
+  reviveMessages,
+  TaskAccount,
+  textsFields,
+} from '@drvs/contracts';
 import { z } from 'zod';
+import { type DetailCode, JobDetail, setDetail, withDetailCode } from './job-detail.js';
 
 /** What one `sbatch` has asked for. The jobs of an array share it. */
 export const Submission = z.object({
@@ -44,6 +55,7 @@ export const Submission = z.object({
   /** The names of the software environments that were activated in its submitter's shell. */
   activated: z.array(z.string()).optional(),
   notices: z.array(z.string()).optional(),
+  noticeTexts: z.array(LocalizableView).optional(),
   /** The task in which an interactive job's command waits. */
   callerPid: z.int().optional(),
   /** `request` was changed, so the variables of its payload are out of date. */
@@ -181,34 +193,36 @@ const Run = z.object({
 export type Run = z.infer<typeof Run>;
 
 /** A job, or several of an array that have not started. */
-export const Job = z.object({
-  id: z.int(),
-  submission: z.int(),
-  /** In an array. Descending, so that the next to start is last. */
-  indexes: z.array(z.int()).optional(),
-  /** The record whose indexes these were. That one is not written again for it. */
-  splitFrom: z.int().optional(),
-  state: JobState,
-  name: z.string(),
-  comment: z.string().optional(),
-  limitSeconds: z.int().optional(),
-  nice: z.int().optional(),
-  isHeld: z.boolean().optional(),
-  /** Set with `isHeld` while a manager holds the job. `coversUserHold`: it also has a hold that its owner may release. */
-  adminHold: z.object({ coversUserHold: z.boolean() }).optional(),
-  /** What a manager has decided and the owner may not undo: `cancel`, `size`, or a setting of `scontrol update`. */
-  decided: z.array(z.string()).optional(),
-  notBefore: z.number().optional(),
-  dependency: Dependency.optional(),
-  restarts: z.int().optional(),
-  /** Those of its restarts that the end of a loan has caused. */
-  recalls: z.int().optional(),
-  detail: z.string().optional(),
-  /** The task that waits with it: that of `drvs run`, or one that was saved. */
-  pid: z.int().optional(),
-  run: Run.optional(),
-  endedAt: z.number().optional(),
-});
+export const Job = z
+  .object({
+    id: z.int(),
+    submission: z.int(),
+    /** In an array. Descending, so that the next to start is last. */
+    indexes: z.array(z.int()).optional(),
+    /** The record whose indexes these were. That one is not written again for it. */
+    splitFrom: z.int().optional(),
+    state: JobState,
+    name: z.string(),
+    comment: z.string().optional(),
+    limitSeconds: z.int().optional(),
+    nice: z.int().optional(),
+    isHeld: z.boolean().optional(),
+    /** Set with `isHeld` while a manager holds the job. `coversUserHold`: it also has a hold that its owner may release. */
+    adminHold: z.object({ coversUserHold: z.boolean() }).optional(),
+    /** What a manager has decided and the owner may not undo: `cancel`, `size`, or a setting of `scontrol update`. */
+    decided: z.array(z.string()).optional(),
+    notBefore: z.number().optional(),
+    dependency: Dependency.optional(),
+    restarts: z.int().optional(),
+    /** Those of its restarts that the end of a loan has caused. */
+    recalls: z.int().optional(),
+    ...JobDetail.shape,
+    /** The task that waits with it: that of `drvs run`, or one that was saved. */
+    pid: z.int().optional(),
+    run: Run.optional(),
+    endedAt: z.number().optional(),
+  })
+  .overwrite(withDetailCode);
 export type Job = z.infer<typeof Job>;
 
 export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
@@ -217,8 +231,9 @@ export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || sta
 export const isSaved = ({ state, run }: Job): boolean => state === 'PENDING' && run !== undefined;
 /** The reason of a save that returns a loan. */
 export const RECALL = 'the recall of its borrowed memory';
-/** Begins the detail of a job that was not saved before its loan ended. */
-export const REQUEUED = `requeued at ${RECALL}: `;
+/** The detail of a job that was not saved before its loan ended. */
+export const requeuedAtRecall = (why: Localizable): Localizable =>
+  msg`requeued at the recall of its borrowed memory: ${why}`;
 export const isRecalled = (job: Job): boolean => isSaved(job) && job.run!.save?.reason === RECALL;
 export const qosOf = ({ isPreemptible }: Submission): string => (isPreemptible ? PREEMPTIBLE_QOS : 'normal');
 /** A drain has saved it, and it does not run again yet. */
@@ -232,8 +247,9 @@ export const countOf = ({ indexes }: Job): number => indexes?.length ?? 1;
 export const hostOf = ({ pid }: { pid: number }): string => `task-${pid}`;
 
 /** Places a hold that the job's owner may release, unless a manager holds the job too. */
-export function holdForOwner(job: Job, detail = job.detail): void {
-  Object.assign(job, { isHeld: true, adminHold: job.adminHold && { coversUserHold: true }, detail });
+export function holdForOwner(job: Job, detail?: Localizable, code?: DetailCode): void {
+  Object.assign(job, { isHeld: true, adminHold: job.adminHold && { coversUserHold: true } });
+  if (detail !== undefined) setDetail(job, detail, code);
 }
 
 export const elapsedMsOf = ({ run, endedAt }: Job): number =>
@@ -261,4 +277,16 @@ export function sizeOf(
     memoryMiB: memoryMiB * parts + memoryPerCpuMiB * cpus,
     gpus: gpus * parts + gpusPerRank * ranks,
   };
+}
+
+export const noticesOf = ({
+  notices,
+  noticeTexts,
+}: Pick<Submission, 'notices' | 'noticeTexts'>): Localizable[] => reviveMessages(notices, noticeTexts);
+
+export function addNotice(
+  submission: Pick<Submission, 'notices' | 'noticeTexts'>,
+  notice: Localizable,
+): void {
+  Object.assign(submission, textsFields('notice', [...noticesOf(submission), notice]));
 }

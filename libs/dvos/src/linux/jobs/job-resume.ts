@@ -1,18 +1,18 @@
 /** Continues a saved job where the scheduler has placed it. After a failure it keeps its checkpoints, and waits or is held. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { JobPart } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { ResumeRefusal, resumeTasks, type SaveDeps } from '../migration/saved-tasks.js';
 import { misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
+import { setDetail, storedDetailOf } from './job-detail.js';
 import { holdForOwner, type Job } from './job-record.js';
 import { commitSave, holdIfLost } from './job-save.js';
 import { measure, withContainers } from './job-tasks.js';
 import type { StartFailures } from './start-failures.js';
 
-const NOT_RESUMED = 'it could not be resumed, and keeps its checkpoint: ';
 /** These say nothing about the job or its checkpoint. */
 const TRANSIENT_CODES = ['NodeUnreachable', 'ContainerUnreachable', 'OperationUnderWay', 'Cancelled'];
 /** After a transient failure, the job keeps its room for this long and is then placed again. */
@@ -64,20 +64,21 @@ async function resume(
       },
     });
     failures.clear(job, nodes);
-    if (job.detail?.startsWith(NOT_RESUMED)) job.detail = undefined;
+    if (job.detailCode === 'not-resumed') setDetail(job, undefined);
     holdIfLost(deps, job, tasks);
     measure(deps, job);
   } catch (error) {
     deps.signal.throwIfAborted();
     const refusal = error instanceof ResumeRefusal ? error : undefined;
-    const { code, message } = DrvsError.from(refusal?.cause ?? error);
-    const detail = NOT_RESUMED + message;
+    const { code, texts } = DrvsError.from(refusal?.cause ?? error);
+    const detail = msg`it could not be resumed, and keeps its checkpoint: ${texts.message}`;
     const isNodeLost = tasks.some(({ state }) => state === 'lost');
     const isTransient = isNodeLost || TRANSIENT_CODES.includes(code) || isStopping();
-    for (const task of tasks) deps.tasks.lose(task, detail);
+    for (const task of tasks) deps.tasks.lose(task, String(detail));
     if (isTransient && !isNodeLost) await sleep(RETRY_MS);
     if (job.run!.stop) return;
-    Object.assign(job, { state: 'PENDING', detail });
+    job.state = 'PENDING';
+    setDetail(job, detail, 'not-resumed');
     if (!hasBegun) failures.note(job, nodes, detail, false);
     else if (!isTransient) waitOrHold(deps, job, code, refusal?.node, failures);
   }
@@ -112,7 +113,7 @@ function waitOrHold(
         refusing !== undefined &&
         !save!.nodes.includes(refusing);
   if (waits) {
-    failures.note(job, nodes, job.detail!, true);
+    failures.note(job, nodes, storedDetailOf(job)!, true);
     return;
   }
   failures.clear(job, tried);

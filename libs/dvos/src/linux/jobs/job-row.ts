@@ -1,9 +1,9 @@
 import { basename } from 'node:path/posix';
-import type { JobRow } from '@drvs/contracts';
+import { type JobRow, msg, textFields, textsFields } from '@drvs/contracts';
 import { signalByNumber } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
 import { earlierRunSuffix, filesOf } from './job-environment.js';
-import { countOf, elapsedMsOf, type Job, shownStateOf, sizeOf } from './job-record.js';
+import { countOf, elapsedMsOf, type Job, noticesOf, shownStateOf, sizeOf } from './job-record.js';
 import type { Selection } from './job-table.js';
 import type { Scheduling } from './scheduling.js';
 
@@ -21,10 +21,11 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
   const { run } = job;
   const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
   const files = filesOf(job, submission);
+  const detail = scheduling.detailOf(job);
   const kept = `.${basename(files?.stdout ?? '')}${earlierRunSuffix(job)}`;
   const earlier =
     files && files.stdout !== '/dev/null' && run && job.restarts && submission.openMode !== 'append'
-      ? [`any output of the previous run is in ${kept}`]
+      ? [msg`any output of the previous run is in ${kept}`]
       : [];
   return {
     id: table.nameOf(job, indexes),
@@ -35,8 +36,8 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
     comment: job.comment ?? null,
     state: shownStateOf(job),
     reason: scheduling.reasonOf(job),
-    detail: scheduling.detailOf(job) ?? null,
-    notices: [...(submission.notices ?? []), ...earlier],
+    ...(detail === undefined ? { detail: null } : textFields('detail', detail)),
+    ...textsFields('notice', [...noticesOf(submission), ...earlier]),
     submittedAt: instant(submission.at)!,
     expectedStartAt: instant(scheduling.expectedStartOf(job)),
     startedAt: instant(run?.startedAt),

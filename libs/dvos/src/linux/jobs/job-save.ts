@@ -8,6 +8,7 @@ import type { Task } from '../../supervisor/primary/task.js';
 import { type CheckpointIds, reconcileSaved, type SaveDeps, saveTasks } from '../migration/saved-tasks.js';
 import type { Turns } from '../migration/turns.js';
 import type { JobDeps } from './job-deps.js';
+import { setDetail } from './job-detail.js';
 import { charge, type EndDeps } from './job-end.js';
 import { recordMove } from './job-profile.js';
 import { elapsedMsOf, holdForOwner, isDisplaced, isSaved, type Job } from './job-record.js';
@@ -206,7 +207,12 @@ export function queueSaved(deps: EndDeps, job: Job): void {
     charge(deps, job, { isLast: false });
     Object.assign(run, { savedAtMs: elapsedMsOf(job), isWarned: undefined });
   }
-  job.detail = `it was saved ${reason === undefined ? 'at its time limit' : `for ${reason}`}, to continue from there`;
+  setDetail(
+    job,
+    reason === undefined
+      ? 'it was saved at its time limit, to continue from there'
+      : msg`it was saved for ${reason}, to continue from there`,
+  );
   deps.jobs.table.saveLater(job);
 }
 

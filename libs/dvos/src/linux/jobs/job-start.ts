@@ -1,6 +1,6 @@
 /** Starts a job's tasks. None gets its command before the job is stored as running, so no later primary starts it again unknowingly. */
 import { randomUUID } from 'node:crypto';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import type { JobPart } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Command } from '../../supervisor/init/command.js';
@@ -11,6 +11,7 @@ import { shellOfScript } from '../environment-commands.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { type CapacityDeps, jobSlices, misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
+import { setDetail } from './job-detail.js';
 import { endJob } from './job-end.js';
 import {
   definedOf,
@@ -28,7 +29,7 @@ import type { StartFailures } from './start-failures.js';
 /** In the task's own memory. Scripts often empty /tmp. */
 const SCRIPT = '/dev/shm/slurm_script';
 const HOST_FILE = '/dev/shm/slurm_hosts';
-const NOT_STARTED = 'it could not be started: ';
+const notStarted = ({ texts }: DrvsError): Localizable => msg`it could not be started: ${texts.message}`;
 /** The job's script is unusable, which waiting does not change. */
 const LASTING_CODES = ['Internal', 'StorageDamaged', 'MigrationFailed', 'PayloadTooLarge', 'InvalidInput'];
 
@@ -54,7 +55,7 @@ export async function checkStart(deps: StartDeps, job: Job, failures: StartFailu
     if (owner && deps.people.hasSiteAccounts) await deps.slice.agent('account.resolve', { name: owner.name });
   } catch (error) {
     if (job.state === 'PENDING')
-      failures.note(job, allNodesOf(deps), NOT_STARTED + DrvsError.from(error).message, false);
+      failures.note(job, allNodesOf(deps), notStarted(DrvsError.from(error)), false);
   }
 }
 
@@ -80,8 +81,10 @@ export function startJob(
     parts: placed,
   };
   job.state = 'RUNNING';
-  if (job.notBefore !== undefined || job.detail?.startsWith(NOT_STARTED))
-    Object.assign(job, { notBefore: undefined, detail: undefined });
+  if (job.notBefore !== undefined || job.detailCode === 'not-started') {
+    job.notBefore = undefined;
+    setDetail(job, undefined);
+  }
   const starting = (): Promise<void> =>
     launch(deps, job, tasks).then(
       () =>
@@ -208,11 +211,12 @@ async function putBack(
 ): Promise<void> {
   deps.signal.throwIfAborted();
   const refusal = error instanceof NodeRefusal ? error : undefined;
-  const { code, message } = DrvsError.from(refusal?.cause ?? error);
-  const detail = NOT_STARTED + message;
+  const failure = DrvsError.from(refusal?.cause ?? error);
+  const { code } = failure;
+  const detail = notStarted(failure);
   for (const task of tasks) {
-    if (task.record.queued) deps.tasks.lose(task, detail);
-    else deps.tasks.abort(task, detail);
+    if (task.record.queued) deps.tasks.lose(task, String(detail));
+    else deps.tasks.abort(task, String(detail));
   }
   if (job.run!.stop) return;
   // A node also fails to start a preemptible job if its loan is taken back meanwhile.
@@ -223,7 +227,8 @@ async function putBack(
   if (job.pid !== undefined && tasks[0]!.state === 'ended') return;
   const { table, scratch } = deps.jobs;
   const { kind, request } = table.submissionOf(job);
-  Object.assign(job, { state: 'PENDING', detail, run: undefined });
+  Object.assign(job, { state: 'PENDING', run: undefined });
+  setDetail(job, detail, 'not-started');
   const excludedNodes = [...(request.excludedNodes ?? []), ...failures.of(job).map(({ node }) => node)];
   const hasNoNodeLeft = isRefused && misfitOf(deps, scratch, { ...request, excludedNodes });
   const givesUp = isLasting || (hasNoNodeLeft && failures.keepsFailing(job));
@@ -232,6 +237,6 @@ async function putBack(
     return endJob(deps, job, 'FAILED');
   const alike = table.membersOf(job.submission).filter(({ state, run }) => state === 'PENDING' && !run);
   const held = givesUp ? alike : [];
-  for (const each of held) holdForOwner(each, detail);
+  for (const each of held) holdForOwner(each, detail, 'not-started');
   await table.save(job, ...held);
 }

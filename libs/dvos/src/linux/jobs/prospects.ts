@@ -1,4 +1,6 @@
 /** Decides in one pass where each waiting job could run. One that could run nowhere gets neither room nor licenses. */
+
+import { joinMessages, type Localizable, msg } from '@drvs/contracts';
 import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
 import { isOfFormerUser } from '../../supervisor/people/former-users.js';
 import { type CapacityDeps, type JobSlice, jobSlices, misfitOf, nodeNamesOf } from './capacity.js';
@@ -12,7 +14,7 @@ import type { StartFailures } from './start-failures.js';
 export interface Obstacle {
   /** As `squeue` shows it. */
   readonly reason: string;
-  readonly detail?: string;
+  readonly detail?: Localizable;
   /** The job could start in a larger DRVM. */
   readonly lacksResources?: boolean;
 }
@@ -46,7 +48,7 @@ export class Prospects {
       return {
         obstacle: {
           reason: 'InvalidAccount',
-          detail: `held because ${user} no longer has access to the DRVM`,
+          detail: msg`held because ${user} no longer has access to the DRVM`,
         },
       };
     if (job.run) return this.#decide(job, submission);
@@ -67,7 +69,7 @@ export class Prospects {
       return {
         obstacle: {
           reason: 'InvalidAccount',
-          detail: `no user of the department has the site account ${owner.name}`,
+          detail: msg`no user of the department has the site account ${owner.name}`,
         },
       };
     const { scratch } = deps.jobs;
@@ -87,7 +89,12 @@ export class Prospects {
     if (lacksNodes) return { obstacle: { reason: 'ReqNodeNotAvail', lacksResources: true } };
     const misfit = misfitOf(deps, scratch, asked, this.#slices);
     if (misfit)
-      return { obstacle: { reason: 'BadConstraints', detail: `${misfit.message}. ${misfit.hint}` } };
+      return {
+        obstacle: {
+          reason: 'BadConstraints',
+          detail: joinMessages([misfit.texts.message, misfit.texts.hint ?? ''], '. '),
+        },
+      };
     return placeJob({ ...asked, scratchMiB: undefined }, nodes)
       ? { obstacle: { reason: 'Resources', detail: 'it waits for scratch space' } }
       : { obstacle: { reason: 'Resources', lacksResources: true } };

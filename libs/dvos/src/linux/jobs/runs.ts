@@ -7,11 +7,12 @@
  *
  * A job leaves COMPLETING only when all its tasks have ended, so two runs of it never overlap.
  */
-import { DrvsError, type JobState } from '@drvs/contracts';
+import { DrvsError, type JobState, type Localizable, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { SIGCONT, SIGTERM } from '../../processes/signals.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { JobDeps } from './job-deps.js';
+import { type DetailCode, setDetail } from './job-detail.js';
 import { type EndDeps, endJob, finishRun, reportMemoryKill } from './job-end.js';
 import {
   type Exit,
@@ -49,10 +50,10 @@ export class Runs {
   ) {}
 
   /** Ends a job. @param state what follows; PENDING requeues it, and undefined leaves it to the exit code */
-  stop(job: Job, state: JobState | undefined, detail = job.detail): void {
+  stop(job: Job, state: JobState | undefined, detail?: Localizable, code?: DetailCode): void {
     if (hasEnded(job)) return;
     if (job.state === 'PENDING' && !isSaved(job)) {
-      job.detail = detail;
+      if (detail !== undefined) setDetail(job, detail, code);
       endJob(this.deps, job, state ?? 'CANCELLED');
       return;
     }
@@ -64,7 +65,8 @@ export class Runs {
     if (run.stop && !overrides) return;
     if (!run.stop) this.#terminate(job);
     run.stop = { at: run.stop?.at ?? Date.now(), state };
-    Object.assign(job, { state: 'COMPLETING', detail });
+    job.state = 'COMPLETING';
+    if (detail !== undefined) setDetail(job, detail, code);
     this.table.saveLater(job);
     this.deps.jobs.wake();
   }
@@ -227,7 +229,7 @@ export class Runs {
     else if (Date.now() >= (this.#saveAgainAt.get(job) ?? 0))
       this.deps.saves.save(job).catch((error: unknown) => {
         this.#saveAgainAt.set(job, Date.now() + SAVE_RETRY_MS);
-        job.detail = `at its time limit, ${DrvsError.from(error).message}`;
+        setDetail(job, msg`at its time limit, ${DrvsError.from(error).texts.message}`);
       });
   }
 

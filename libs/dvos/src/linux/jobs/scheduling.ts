@@ -1,7 +1,7 @@
 /** Gives the scheduler its input, carries out its decisions, and knows why each job waits. */
 
 import { randomUUID } from 'node:crypto';
-import { capabilitiesOf, type JobCounts } from '@drvs/contracts';
+import { capabilitiesOf, type JobCounts, type Localizable } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import {
   expectedWaits,
@@ -19,6 +19,7 @@ import { Budgets } from './budgets.js';
 import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
+import { storedDetailOf } from './job-detail.js';
 import {
   countOf,
   isDisplaced,
@@ -113,9 +114,9 @@ export class Scheduling {
   }
 
   /** What keeps the job from running now, or else what last happened to it. */
-  detailOf(job: Job): string | undefined {
+  detailOf(job: Job): Localizable | undefined {
     if (isStopped(job)) return job.run!.isHalted ? HALTED_DETAIL : STOPPED_DETAIL;
-    return (job.state === 'PENDING' && this.#obstacles.get(job.id)?.detail) || job.detail;
+    return (job.state === 'PENDING' && this.#obstacles.get(job.id)?.detail) || storedDetailOf(job);
   }
 
   expectedStartOf(job: Job): number | undefined {

@@ -2,6 +2,8 @@
  * Remembers where starts have failed. A failure concerns only the jobs that ask the same of the node: those of the same person,
  * with the same scratch disk and use of GPUs. They avoid the node for a while, so that they do not fail one after another.
  */
+
+import { type Localizable } from '@drvs/contracts';
 import type { Job } from './job-record.js';
 import type { JobTable } from './job-table.js';
 
@@ -14,7 +16,7 @@ const GIVE_UP_MS = 900_000;
 
 interface StartFailure {
   readonly node: string;
-  readonly detail: string;
+  readonly detail: Localizable;
   readonly pauseMs: number;
   readonly retryAt: number;
   readonly forgetAt: number;
@@ -32,7 +34,7 @@ export class StartFailures {
   }
 
   /** @param backsOff true if the node refused the task. Other causes show without a start, so they are soon forgotten */
-  note(job: Job, nodes: readonly string[], detail: string, backsOff: boolean): void {
+  note(job: Job, nodes: readonly string[], detail: Localizable, backsOff: boolean): void {
     const failures = this.#failures.get(this.#kindOf(job)) ?? new Map<string, StartFailure>();
     this.#failures.set(this.#kindOf(job), failures);
     for (const node of nodes) {

@@ -1,6 +1,13 @@
 /** One attempt to move, save or resume a task, as the primary runs it. */
 import { randomUUID } from 'node:crypto';
-import { DrvsError, msg, type RpcCallOptions, type TaskIdentity } from '@drvs/contracts';
+import {
+  DrvsError,
+  msg,
+  type RpcCallOptions,
+  reviveMessage,
+  type TaskIdentity,
+  textFields,
+} from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -135,4 +142,14 @@ export class Attempt implements Disposable {
 export function pinnedBy(error: unknown): string | undefined {
   const reason = DrvsError.from(error).details?.pinned;
   return typeof reason === 'string' ? reason : undefined;
+}
+
+/** Records on the task why it cannot be saved. @returns false if `error` does not say that */
+export function notePinned({ record }: Task, error: unknown): boolean {
+  const pinned = pinnedBy(error);
+  if (pinned === undefined) return false;
+  const { texts, details } = DrvsError.from(error);
+  const isRefusedByCriu = details?.isRefusedByCriu === true || undefined;
+  Object.assign(record, textFields('pinned', reviveMessage(pinned, texts.message)), { isRefusedByCriu });
+  return true;
 }

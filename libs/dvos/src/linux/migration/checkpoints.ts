@@ -1,5 +1,5 @@
 /** `run --checkpoint-every` at the primary: saves tasks to the pool, and resumes them once recovery.ts knows the old copy is gone. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, textFields } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { endingOfSignal, failedBy } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
@@ -7,7 +7,7 @@ import type { Parts } from '../../supervisor/primary/parts.js';
 import { leastLoaded, type NodeLoad } from '../../supervisor/primary/placement.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { lossOf } from '../../supervisor/state/task-record.js';
-import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
+import { Attempt, type AttemptDeps, notePinned } from './attempt.js';
 import type { Freeze } from './freeze.js';
 import { Restoration } from './restoration.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
@@ -149,9 +149,10 @@ export class Checkpoints {
     } catch (error) {
       schedule.dueAt = Date.now() + Math.min(everyMs, RETRY_MS);
       if (attempt.isObsolete) return;
-      record.pinned = pinnedBy(error) ?? record.pinned;
-      const reason = DrvsError.from(error).message;
-      record.checkpoints!.failures = { count: (record.checkpoints!.failures?.count ?? 0) + 1, reason };
+      notePinned(task, error);
+      const reason = DrvsError.from(error).texts.message;
+      const count = (record.checkpoints!.failures?.count ?? 0) + 1;
+      record.checkpoints!.failures = { count, ...textFields('reason', reason) };
       this.deps.table.saveLater(task);
       this.#reportOnce(task, `${task.command} has no new checkpoint: ${reason}`);
     } finally {
@@ -274,7 +275,7 @@ export class Checkpoints {
 
   #resumeFailed(task: Task, error: DrvsError, wasTried: boolean): void {
     if (error.details?.hasChanges) {
-      this.#hold(task, error.message);
+      this.#hold(task, error.texts.message);
       return;
     }
     const { record, command } = task;
@@ -292,14 +293,14 @@ export class Checkpoints {
   }
 
   /** The notice also goes to the task's standard error, where an attached `drvs run` shows it. */
-  #hold(task: Task, reason: string): void {
+  #hold(task: Task, reason: Localizable): void {
     const { tasks, spec, announce } = this.deps;
     const { record, pid } = task;
     const [kill, at] = [`drvs kill ${spec().drvmName} ${pid}`, new Date(record.checkpoints!.last!.at)];
     const text =
       `process ${pid} is held after a failure (${record.lost}): ${reason}, so a resume could write results twice. ` +
       `\`${kill} CONT\` resumes it from ${at.toISOString()}, and \`${kill}\` ends it.`;
-    record.checkpoints!.held = reason;
+    Object.assign(record.checkpoints!, textFields('held', reason));
     task.log.append('stderr', Buffer.from(`drvs: ${text}\n`));
     tasks.lose(task, lossOf(record));
     announce('process.migration-failed', task, text);

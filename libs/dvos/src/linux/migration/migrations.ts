@@ -13,7 +13,7 @@ import { failedBy } from '../../processes/ending.js';
 import { askIdleLoginToLeave } from '../../supervisor/interactive/logins.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
+import { Attempt, type AttemptDeps, notePinned, pinnedBy } from './attempt.js';
 import type { Freeze } from './freeze.js';
 import { MoveGuard } from './move-guard.js';
 import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
@@ -170,7 +170,7 @@ export class Migrations {
         if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS && !isLasting)
           continue;
         if (outcome.kind === 'stayed' && pinnedBy(outcome.error)) await askIdleLoginToLeave(task);
-        throw this.#report(task, failure, pinnedBy(outcome.error));
+        throw this.#report(task, failure, outcome.error);
       }
       const { bytes, pauseMs } = move;
       task.record.pinned = undefined;
@@ -314,11 +314,8 @@ export class Migrations {
     );
   }
 
-  #report(task: Task, failure: DrvsError, pinned?: string): DrvsError {
-    if (pinned !== undefined && task.state === 'running') {
-      task.record.pinned = pinned;
-      this.deps.table.saveLater(task);
-    }
+  #report(task: Task, failure: DrvsError, cause?: DrvsError): DrvsError {
+    if (cause && task.state === 'running' && notePinned(task, cause)) this.deps.table.saveLater(task);
     this.deps.announce('process.migration-failed', task, failure.message);
     return failure;
   }

@@ -1,8 +1,9 @@
 /** `task.checkMoves` at the primary, for the preview of a drain. */
-import type { MoveCheck } from '@drvs/contracts';
+import { type Localizable, type MoveCheck, reviveMessage } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
+import { type TaskRecord } from '../../supervisor/state/task-record.js';
 import { callPeer } from './peer-methods.js';
 
 /** For all tasks together. */
@@ -27,13 +28,12 @@ export async function checkMoves(
       { timeoutMs: deadline.remainingMs },
     ).then(
       // Only a move shows whether CRIU's earlier refusal still holds.
-      ({ obstacle }) =>
-        checks.push({ pid, user: record.user, obstacle: obstacle ?? refusalOfCriu(record.pinned) }),
+      ({ obstacle }) => checks.push({ pid, user: record.user, obstacle: obstacle ?? refusalOfCriu(record) }),
       logFailure(`checking whether task ${pid} can move`),
     );
   }
   return checks;
 }
 
-const refusalOfCriu = (pinned: string | undefined): string | null =>
-  pinned?.includes('CRIU') ? pinned : null;
+const refusalOfCriu = ({ pinned, pinnedText, isRefusedByCriu }: TaskRecord): Localizable | null =>
+  pinned !== undefined && isRefusedByCriu ? reviveMessage(pinned, pinnedText) : null;

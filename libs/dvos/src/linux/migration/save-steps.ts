@@ -6,7 +6,7 @@ import { failedBy } from '../../processes/ending.js';
 import { askIdleLoginToLeave } from '../../supervisor/interactive/logins.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { type Attempt, pinnedBy } from './attempt.js';
+import { type Attempt, notePinned, pinnedBy } from './attempt.js';
 import { forEach } from './several-tasks.js';
 
 /** CRIU also refuses states that last only a moment. */
@@ -85,7 +85,7 @@ export async function revert(
   { task, attempt, isTouched, failure }: Work,
   cause: FailureCause,
 ): Promise<void> {
-  if (failure && !attempt.isObsolete) task.record.pinned = pinnedBy(failure) ?? task.record.pinned;
+  if (failure && !attempt.isObsolete) notePinned(task, failure);
   try {
     if (task.record.suspended) {
       task.record.suspended = undefined;

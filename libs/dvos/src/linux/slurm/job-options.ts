@@ -1,5 +1,6 @@
 /** The options that `sbatch`, `srun` and `salloc` share. */
 
+import { type Localizable, msg, textsFields } from '@drvs/contracts';
 import { signalNamed } from '../../processes/signals.js';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { inheritedEnvironments } from '../activated-environments.js';
@@ -48,8 +49,8 @@ export function newJobOf(
       !(name === 'qos' && appliesQos) &&
       !(name === 'licenses' && licenses.length > 0),
   );
-  const notices =
-    ignored.length > 0 ? [`no effect here: ${ignored.map(({ name }) => `--${name}`).join(', ')}`] : [];
+  const notices: Localizable[] =
+    ignored.length > 0 ? [msg`no effect here: ${ignored.map(({ name }) => `--${name}`).join(', ')}`] : [];
   if (options.has('mail-user'))
     notices.push('mail goes to the address of your DRVS account, not to --mail-user');
   const site = {
@@ -73,7 +74,7 @@ export function newJobOf(
       warning: parsed(options, 'signal', parseWarning),
       mailTypes,
       activated: inheritedEnvironments(deps.spec().linux, env),
-      notices: notices.length > 0 ? notices : undefined,
+      ...(notices.length > 0 && textsFields('notice', notices)),
     },
     job: {
       name: textOf(options, 'job-name') || defaultName.slice(0, MAX_TEXT_CHARACTERS).replace(/\p{Cc}/gu, '?'),
@@ -119,11 +120,11 @@ function parseWarning(text: string): Submission['warning'] | null {
   return signal ? { signal, seconds: Number(seconds), isToScript: flags.includes('B') } : null;
 }
 
-function parseMailTypes(text: string, notices: string[]): string[] | null {
+function parseMailTypes(text: string, notices: Localizable[]): string[] | null {
   const types = [...new Set(text.toUpperCase().split(','))];
   const others = types.filter((type) => !MAIL_TYPES.includes(type));
   if (others.some((type) => !/^(TIME_LIMIT_[589]0|STAGE_OUT|INVALID_DEPEND)$/.test(type))) return null;
-  if (others.length > 0) notices.push(`no mail is sent for ${others.join(', ')}`);
+  if (others.length > 0) notices.push(msg`no mail is sent for ${others.join(', ')}`);
   return types;
 }
 

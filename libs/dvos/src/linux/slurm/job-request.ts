@@ -1,7 +1,6 @@
 /** The options that say what a job needs. */
 
-import type { JobRequest } from '@drvs/contracts';
-import { MAX_SCRATCH_MIB } from '@drvs/contracts';
+import { type JobRequest, type Localizable, MAX_SCRATCH_MIB, msg } from '@drvs/contracts';
 import { JobError } from '../jobs/job-error.js';
 import { parseHosts } from '../jobs/ranges.js';
 import { type Options, parsed, parsePositive } from './options.js';
@@ -20,13 +19,13 @@ export interface Site {
 }
 
 /** @param notices gets one for each wish that means nothing here. @throws JobError */
-export function requestOf(given: Options, site: Site, notices: string[]): JobRequest {
+export function requestOf(given: Options, site: Site, notices: Localizable[]): JobRequest {
   const options = withNodesForGpus(withRanksPerGpu(given), site);
   const [nodes, excludedNodes] = ['nodelist', 'exclude'].map((name) => {
     const named = [...new Set(parsed(options, name, parseHosts))];
     const known = named.filter((node) => site.nodes.includes(node));
     if (known.length < named.length)
-      notices.push(`--${name} names nodes that this DRVM does not have; they are ignored`);
+      notices.push(msg`--${name} names nodes that this DRVM does not have; they are ignored`);
     return known.length > 0 ? known : undefined;
   });
   const shape = shapeOf(options, nodes?.length ?? 1);
@@ -145,13 +144,13 @@ function shapeOf(options: Options, namedNodes: number): Shape {
 export function gpusOf(
   options: Options,
   { minParts }: Pick<Shape, 'minParts'>,
-  notices: string[],
+  notices: Localizable[],
 ): Partial<JobRequest> {
   /** `[TYPE:]COUNT`, or a type alone. */
   const parseGpus = (text: string): number | null => {
     const [isValid, type, count = '1'] =
       /^(?:([\w.-]*[a-z][\w.-]*)(?::|$))?(\d{1,4})?$/i.exec(text.slice(0, 100)) ?? [];
-    if (type) notices.push(`the GPU type ${type} is ignored; the job gets any of the DRVM's GPUs`);
+    if (type) notices.push(msg`the GPU type ${type} is ignored; the job gets any of the DRVM's GPUs`);
     return isValid === undefined ? null : Number(count);
   };
   const generic = parsed(options, 'gres', (text) => {

@@ -1,10 +1,10 @@
 import { basename, dirname, resolve } from 'node:path/posix';
-import { PREEMPTIBLE_QOS, writablePathsOf } from '@drvs/contracts';
+import { msg, PREEMPTIBLE_QOS, writablePathsOf } from '@drvs/contracts';
 import { unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { filesOf } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
-import { hasEnded, hostOf, type Job } from '../jobs/job-record.js';
+import { addNotice, hasEnded, hostOf, type Job } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { isLauncherVariable } from '../jobs/mpi-variables.js';
 import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/ranges.js';
@@ -107,13 +107,13 @@ export async function batchJobOf(
   );
   const { submission } = request;
   if (ignored.length > 0)
-    submission.notices = [
-      ...(submission.notices ?? []),
-      `no effect here: #PBS ${ignored
+    addNotice(
+      submission,
+      msg`no effect here: #PBS ${ignored
         .join(', ')
         .slice(0, 200)
         .replace(/\p{Cc}/gu, '?')}`,
-    ];
+    );
   const [stdin, stdout, stderr] = ['input', 'output', 'error'].map(
     (name) => textOf(options, name)?.replace(/^none$/i, '/dev/null') || undefined,
   );
@@ -250,10 +250,7 @@ function makePreemptible({ submission }: NewJob): void {
       '--qos=preemptible excludes --no-requeue: a job that cannot be saved at a recall is requeued',
     );
   if (gpus || gpusPerRank || isExclusive || !(memoryMiB || memoryPerCpuMiB))
-    submission.notices = [
-      ...(submission.notices ?? []),
-      'a job with GPUs, --exclusive or --mem=0 borrows nothing',
-    ];
+    addNotice(submission, 'a job with GPUs, --exclusive or --mem=0 borrows nothing');
   else submission.isPreemptible = true;
 }
 

@@ -143,7 +143,7 @@ function jobOf(listed: Listed): Entry {
     { Command: submission.command ?? '(null)' },
     { WorkDir: submission.cwd },
     { AdminComment: submission.notices?.join('; ') },
-    { SystemComment: listed.scheduling.detailOf(job) },
+    { SystemComment: listed.scheduling.detailOf(job)?.toString() },
     { Comment: job.comment },
     { StdErr: files?.stderr },
     { StdIn: files?.stdin },

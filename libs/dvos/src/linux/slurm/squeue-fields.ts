@@ -117,7 +117,12 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
     ({ job: { run } }) => (run?.exit?.code ?? 0) * 256 + (run?.exit?.signal ?? 0),
   ],
   ['', 'admin_comment', 'ADMIN_COMMENT', ({ submission }) => submission.notices?.join('; ') ?? '(null)'],
-  ['', 'system_comment', 'SYSTEM_COMMENT', ({ job, scheduling }) => scheduling.detailOf(job) ?? '(null)'],
+  [
+    '',
+    'system_comment',
+    'SYSTEM_COMMENT',
+    ({ job, scheduling }) => scheduling.detailOf(job)?.toString() ?? '(null)',
+  ],
   ['', 'tres-alloc', 'TRES_ALLOC', tresOf],
   [
     '',

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { release } from 'node:os';
-import { hostUidOf, LINUX_UIDS_PER_DRVM, MAX_LINUX_DRVMS } from '@drvs/contracts';
+import { hostUidOf, LINUX_UIDS_PER_DRVM, type Localizable, MAX_LINUX_DRVMS, msg } from '@drvs/contracts';
 import type { Hierarchies } from '../../host/cgroups/hierarchies.js';
 import type { Privileges } from '../../host/privileges.js';
 import { readText } from '../../host/sysfs.js';
@@ -16,11 +16,11 @@ export function missingSupport(
   hierarchies: Hierarchies,
   { privileges, privateFolders }: { privileges: Privileges; privateFolders: readonly string[] },
   kernel = release(),
-): string[] {
+): Localizable[] {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) {
     return ['the agent does not run as root. Run it as root on a Linux host.'];
   }
-  const missing: string[] = [];
+  const missing: Localizable[] = [];
   if (!privileges.namespaces.includes('mount') || privileges.namespaces.includes('user') || !hasAllUids()) {
     missing.push('the agent runs in an unprivileged container. Run it on the host itself.');
   }
@@ -29,14 +29,14 @@ export function missingSupport(
     (name) => !hierarchies.tree.versionOf(name),
   );
   if (controllers.length > 0) {
-    missing.push(`the ${controllers.join(', ')} cgroup controllers are not usable. Enable them.`);
+    missing.push(msg`the ${controllers.join(', ')} cgroup controllers are not usable. Enable them.`);
   } else if (hierarchies.scope === null) {
     missing.push("the agent's cgroups have different paths in each hierarchy. Make their roots writable.");
   }
   // Enterprise Linux 8 has time namespaces, but only a part of what CRIU needs of them.
   if (compareVersions(kernel, MIN_KERNEL) < 0) {
     missing.push(
-      `the kernel ${kernel} is too old, even with backports. Use Linux 5.12 or later, as Debian 12 and Enterprise Linux 9 have.`,
+      msg`the kernel ${kernel} is too old, even with backports. Use Linux 5.12 or later, as Debian 12 and Enterprise Linux 9 have.`,
     );
   }
   const namespaces = NAMESPACES.filter(
@@ -45,7 +45,7 @@ export function missingSupport(
   );
   if (namespaces.length > 0) {
     missing.push(
-      `the kernel allows no ${namespaces.join(', ')} namespaces. Use Linux 5.12 or later, and check the sysctls user.max_*_namespaces.`,
+      msg`the kernel allows no ${namespaces.join(', ')} namespaces. Use Linux 5.12 or later, and check the sysctls user.max_*_namespaces.`,
     );
   }
   if (!/^Seccomp:/m.test(readText('/proc/self/status') ?? '')) {
@@ -54,7 +54,7 @@ export function missingSupport(
   for (const path of privateFolders) {
     const shared = PROGRAM_FOLDERS.find((folder) => path.startsWith(`${folder}/`));
     if (shared)
-      missing.push(`${path} is below ${shared}, which tasks can read. Move it, for instance to /var/lib.`);
+      missing.push(msg`${path} is below ${shared}, which tasks can read. Move it, for instance to /var/lib.`);
   }
   return missing;
 }

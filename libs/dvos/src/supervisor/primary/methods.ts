@@ -14,6 +14,7 @@ function fitted(rows: ProcessRow[], maxCharacters = 512): ProcessRow[] {
     ...row,
     command: row.command.slice(0, maxCharacters),
     pinned: row.pinned?.slice(0, maxCharacters),
+    pinnedText: undefined,
   }));
   return fitted(shortened, maxCharacters / 2);
 }

@@ -3,8 +3,10 @@ import {
   type Attach,
   OUTPUT_WINDOW_BYTES,
   type ProcessRow,
+  reviveMessage,
   type TaskIdentity,
   type TaskUsage,
+  textFields,
 } from '@drvs/contracts';
 import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
@@ -293,7 +295,7 @@ export class Task {
       startedAt: new Date(startedAt).toISOString(),
       exitCode: ending?.exitCode ?? null,
       signal: ending?.signal ?? null,
-      ...(pinned !== undefined && { pinned }),
+      ...(pinned !== undefined && textFields('pinned', reviveMessage(pinned, this.record.pinnedText))),
       ...(this.record.account && { account: this.record.account.name }),
       ...(job !== undefined && { job, reservedBytes: this.committedBytes }),
       ...(checkpoints &&
@@ -302,7 +304,9 @@ export class Task {
             everySeconds: checkpoints.everySeconds,
             lastAt: checkpoints.last ? new Date(checkpoints.last.at).toISOString() : null,
             failure: checkpoints.failures?.reason ?? null,
+            failureText: checkpoints.failures?.reasonText,
             held: checkpoints.held ?? null,
+            heldText: checkpoints.held ? checkpoints.heldText : undefined,
           },
         }),
     };

@@ -2,6 +2,7 @@ import {
   ApplicationJob,
   causeOfStoredReason,
   ExitStatus,
+  LocalizableView,
   Reservation,
   TaskAccount,
   TaskContainer,
@@ -59,9 +60,12 @@ export const TaskRecord = z.object({
       everySeconds: z.int(),
       last: z.object({ id: z.uuid(), at: z.number() }).optional(),
       /** The attempts since `last`, and why the latest failed. */
-      failures: z.object({ count: z.int(), reason: z.string() }).optional(),
+      failures: z
+        .object({ count: z.int(), reason: z.string(), reasonText: LocalizableView.optional() })
+        .optional(),
       /** Why it does not resume from `last` until its owner allows that. */
       held: z.string().optional(),
+      heldText: LocalizableView.optional(),
       /** Its owner has done so, for one resume. */
       isReleased: z.boolean().optional(),
     })
@@ -78,6 +82,9 @@ export const TaskRecord = z.object({
     .optional(),
   /** Why it cannot migrate. */
   pinned: z.string().optional(),
+  pinnedText: LocalizableView.optional(),
+  /** With `pinned`: the obstacle is a refusal of CRIU, which only a move can check again. */
+  isRefusedByCriu: z.boolean().optional(),
   /** Processes of it were stopped at the disk limit, and wait for SIGCONT. */
   isBraked: z.boolean().optional(),
   /** It was stopped because its person lost access to the DRVM. */

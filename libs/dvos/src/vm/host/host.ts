@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ContainerSpec, STILL_TRYING } from '@drvs/contracts';
+import { type ContainerSpec, obstacleNote, pendingNote } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import { cpuFlags, cpuVendor } from '../../host/cpu.js';
 import type { NodeResources } from '../../host/node-resources.js';
@@ -49,12 +49,12 @@ export class VmHost implements DvosHost {
     const general = [...missingSupport(hierarchies, this.node), ...pool.notes];
     const obstacles = [...general, ...lacking];
     if (process.arch !== 'x64') obstacles.push('guests run only on x86-64 nodes.');
-    if (lacking.some((obstacle) => obstacle.includes('qemu')) && existsSync('/usr/libexec/qemu-kvm'))
+    if (QEMU_PROGRAMS.some((name) => this.#programChecks.lacks(name)) && existsSync('/usr/libexec/qemu-kvm'))
       obstacles.push(
         "Red Hat's qemu-kvm is not used, because it shares no machine type with other builds of QEMU.",
       );
-    if (obstacles.length === 0 && isPending && this.list().length === 0) obstacles.push(STILL_TRYING);
-    const notes = obstacles.map((obstacle) => `vm: ${obstacle}`);
+    const notes = obstacles.map((obstacle) => obstacleNote('vm', obstacle));
+    if (notes.length === 0 && isPending && this.list().length === 0) notes.push(pendingNote('vm'));
     if (general.length > 0) return { isUsable: false, notes };
     const vendor = cpuVendor();
     return {

@@ -1,6 +1,6 @@
 /** Guests and their remote memory as users and planners see them. */
 
-import { type GuestRow, type ProcessRow, taskAddress } from '@drvs/contracts';
+import { type GuestRow, type ProcessRow, taskAddress, textFields } from '@drvs/contracts';
 import { diskSizesOf, type InstancePart, partsOf } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
@@ -42,7 +42,9 @@ export const partRows = (guests: Guests): ProcessRow[] =>
     exitCode: null,
     signal: null,
     // The primary's slice cannot leave either, so plans need not try.
-    pinned: jail.index === guests.slices.peers.self ? guest.relayed.obstacle?.toString() : undefined,
+    ...(jail.index === guests.slices.peers.self &&
+      guest.relayed.obstacle &&
+      textFields('pinned', guest.relayed.obstacle)),
     // Copies that share a node already may move together.
     ...(share?.copies[1] &&
       !isExposed(share) && { replicaGroup: `memory-${guest.instance.shares.indexOf(share)}` }),

@@ -25,7 +25,7 @@ export function QueuePanel(): ReactNode {
     <Section title={t('title')}>
       <Table heads={['#', 'DRVM', t('reason'), '']}>
         <tbody>
-          {waiting.map(({ id, position, name, tenant, requestedBy, reason }) => (
+          {waiting.map(({ id, position, name, tenant, requestedBy, reason, reasonText }) => (
             <tr key={id}>
               <td>{position}</td>
               <th scope="row">
@@ -34,7 +34,7 @@ export function QueuePanel(): ReactNode {
                   {tenant} · {requestedBy}
                 </Note>
               </th>
-              <td>{translate(reason)}</td>
+              <td>{translate(reasonText ?? reason)}</td>
               <td>
                 <SmallButton onClick={() => setWithdrawn({ id, name })}>{t('withdraw')}</SmallButton>
               </td>

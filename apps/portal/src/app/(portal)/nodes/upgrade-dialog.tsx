@@ -5,17 +5,17 @@ import type { ReactNode } from 'react';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { UpgradeNodesMutation, UpgradePlanQuery } from '@/graphql/node-settings';
-import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { useDrainLimit } from '@/parts/drain-limit';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { useWords } from '@/parts/use-words';
 
 export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
   const t = useTranslations('nodes.upgrade');
-  const translate = useErrorText();
+  const { cannotLeave } = useWords();
   const [allowUnprotected, setAllowUnprotected] = useState(false);
   const { limit, fields } = useDrainLimit();
   const { data, error } = usePolledQuery({
@@ -55,12 +55,12 @@ export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
           </List.Item>
         ))}
       </List>
-      {plan?.restarts.map(({ drvmId, drvm, tenant, processes, reason }) => (
+      {plan?.restarts.map(({ drvmId, drvm, tenant, processes, ...stay }) => (
         <Checkbox
           key={drvmId}
           name={drvmId}
           label={t('restart', { drvm, tenant, processes })}
-          description={translate(reason)}
+          description={cannotLeave(stay)}
         />
       ))}
       {fields}

@@ -615,9 +615,13 @@ const failed =
   (action: 'save' | 'restore') =>
   (error: unknown): never => {
     if (!(error instanceof StepFailed)) throw error;
-    if (action === 'save' && error.isRefusal) throw pinnedError(explainRefusal(error.message));
-    const reason = `CRIU cannot ${action} it: ${error.message}`;
+    if (action === 'save' && error.isRefusal)
+      throw pinnedError(explainRefusal(error.message), { isRefusedByCriu: true });
+    const reason =
+      action === 'save'
+        ? msg`CRIU cannot save it: ${error.message}`
+        : msg`CRIU cannot restore it: ${error.message}`;
     throw error.isRefusal
-      ? pinnedError(reason, { stage: 'restore' })
+      ? pinnedError(reason, { stage: 'restore', isRefusedByCriu: true })
       : new DrvsError('MigrationFailed', reason);
   };

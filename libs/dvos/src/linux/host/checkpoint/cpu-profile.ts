@@ -1,7 +1,7 @@
 /** This node's CPU as a moved task depends on it, and the registers that CRIU cannot save. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CpuProfile, DrvsError } from '@drvs/contracts';
+import { type CpuProfile, DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { listedCpu } from '../../../host/cpu.js';
 import { execute } from '../../../host/programs.js';
 import { initProgramFolder } from '../../../supervisor/host/init-program.js';
@@ -27,14 +27,17 @@ export async function requireSavableRegisters(
   { cpuFeatures }: CpuProfile,
   pids: readonly number[],
 ): Promise<void> {
-  const refuse = (pinned: string, hint: string): never => {
-    throw new DrvsError('MigrationFailed', pinned, { hint, details: { pinned } });
+  const refuse = (reason: Localizable, hint: Localizable): never => {
+    throw new DrvsError('MigrationFailed', reason, {
+      hint,
+      details: { pinned: String(reason), isRefusedByCriu: true },
+    });
   };
   const scalable = ['sve', 'sme'].filter((feature) => cpuFeatures.includes(feature));
   if (scalable.length > 0) {
     refuse(
-      `CRIU cannot save the ${scalable.join(' and ').toUpperCase()} registers of its node's CPU`,
-      `Boot the node with ${scalable.map((feature) => `arm64.no${feature}`).join(' ')}.`,
+      msg`CRIU cannot save the ${scalable.join(' and ').toUpperCase()} registers of its node's CPU`,
+      msg`Boot the node with ${scalable.map((feature) => `arm64.no${feature}`).join(' ')}.`,
     );
   }
   if (!cpuFeatures.includes('amx_tile')) return;
@@ -43,7 +46,7 @@ export async function requireSavableRegisters(
     if (!environment.split('\0').includes(AMX_MARK)) continue;
     refuse(
       'it may be using AMX registers, which CRIU cannot save',
-      `Start it on a node whose agent runs without ${AMX_MARK}.`,
+      msg`Start it on a node whose agent runs without ${AMX_MARK}.`,
     );
   }
 }

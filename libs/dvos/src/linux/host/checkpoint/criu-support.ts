@@ -1,5 +1,5 @@
 /** Whether this node can save and restore tasks. Only a real checkpoint tells: some releases of CRIU pass their own check and then fail. */
-import { DrvsError, msg, type Verdict, verdictOf } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, type Verdict, verdictOf } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { isComplete, reasonOf } from '@drvs/drvmm-core/host';
 import { currentGeneration, generationsOf, packagedCopyOf } from '../../../host/program-generations.js';
@@ -65,9 +65,9 @@ export class CriuSupport {
   }
 
   /** For `drvs node show`. */
-  get notes(): string[] {
+  get notes(): Localizable[] {
     return this.#failure
-      ? [`Tasks of linux DRVMs cannot migrate here: ${this.#failure.reason}. ${REMEDY}`]
+      ? [msg`Tasks of linux DRVMs cannot migrate here: ${this.#failure.reason}. ${REMEDY}`]
       : [];
   }
 
@@ -142,7 +142,7 @@ export class CriuSupport {
     }
     const reason = reasons.join('; ');
     this.#record(reason);
-    throw new DrvsError('MigrationFailed', `the node cannot save or restore tasks (${reason})`, {
+    throw new DrvsError('MigrationFailed', msg`the node cannot save or restore tasks (${reason})`, {
       hint: REMEDY,
     });
   }

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync, type Stats } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
-import { MAX_COMPARED_FILES, type TaskProfile } from '@drvs/contracts';
+import { MAX_COMPARED_FILES, msg, type TaskProfile } from '@drvs/contracts';
 import { z } from 'zod';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { CheckpointImages } from './checkpoint-images.js';
@@ -117,7 +117,7 @@ export class HostFileCopies {
     const status = await statusOf(path);
     // A time in the future is from a file server's clock.
     if (status === null || (status.ctimeMs > this.folder.stoppedAtMs && status.ctimeMs <= Date.now()))
-      throw pinnedError(`its open file ${path} was replaced while it was being saved`);
+      throw pinnedError(msg`its open file ${path} was replaced while it was being saved`);
   }
 
   /** At the target: makes CRIU restore the differing files from their copies. A repeated call changes nothing. */

@@ -17,13 +17,16 @@ const DIRECTORY_ENDS = ['0', '2147483647', '9223372036854775807'];
 /** They compare the device number of each folder with the one that they saw before. */
 const TREE_WALKERS = new Set(['chgrp', 'chmod', 'chown', 'du', 'find', 'grep', 'rm', 'tar']);
 
-const CRIU_REFUSALS: readonly [RegExp, string][] = [
+const CRIU_REFUSALS: readonly [RegExp, Localizable][] = [
   [/in-flight connection/i, 'a connection waits to be accepted; it can move once its program accepts that'],
   [
     /external socket|half of stream unix|external peer|dangling connection/i,
     'it is connected to another task by a Unix socket; close that connection, or use TCP',
   ],
-  [/ghost file/i, `it has a deleted file of more than ${mib(MAX_DELETED_FILE_BYTES)} open; close that file`],
+  [
+    /ghost file/i,
+    msg`it has a deleted file of more than ${mib(MAX_DELETED_FILE_BYTES)} open; close that file`,
+  ],
   [
     /link.remap/i,
     'it has a named semaphore or a removed hard link open; install runc 1.3 or later on its node',
@@ -49,7 +52,7 @@ export function pinnedError(reason: Localizable, details: object = {}): DrvsErro
 /** Puts the cause and its remedy before CRIU's own words, where they are known. */
 export function explainRefusal(refusal: string): Localizable {
   const explanation = CRIU_REFUSALS.find(([pattern]) => pattern.test(refusal))?.[1];
-  return explanation ? msg`${explanation} (CRIU: ${refusal})` : `CRIU cannot save it: ${refusal}`;
+  return explanation ? msg`${explanation} (CRIU: ${refusal})` : msg`CRIU cannot save it: ${refusal}`;
 }
 
 /** A position in a directory means nothing in a copy of it, so entries would be skipped or repeated. */

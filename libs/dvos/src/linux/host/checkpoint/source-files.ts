@@ -1,7 +1,7 @@
 /** At the source: finds what keeps a task's files from moving, and records what a restore must find again. */
 
 import { dirname } from 'node:path';
-import { homeOf, siteFolderPath, writablePathsOf } from '@drvs/contracts';
+import { homeOf, msg, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
 import type { ContainerRoot } from '../containers/container-mounts.js';
@@ -130,7 +130,7 @@ export class SourceFiles {
     for (const { path } of files) names.delete(path);
     const [changed] = names;
     if (changed !== undefined)
-      throw pinnedError(`its open file ${changed} was replaced while it was being saved`);
+      throw pinnedError(msg`its open file ${changed} was replaced while it was being saved`);
     const fifos = new Set(files.filter(({ isFifo }) => isFifo).map(({ path }) => path));
     const { always, mapping } = purpose === 'checkpoint' ? {} : await this.#sharing(pids, open, fifos);
     const lockable = this.saved.poolType.startsWith('fuse')

@@ -93,7 +93,7 @@ export class Trials {
     const bundle = { bundle: trial.path, pidFile: join(trial.path, 'init.pid') };
     await trial.restore(runtime, nameOf(trial), bundle, processes.planRestore()).catch((error: unknown) => {
       throw error instanceof StepFailed
-        ? pinnedError(msg`a trial restore has failed: ${error.message}`)
+        ? pinnedError(msg`a trial restore has failed: ${error.message}`, { isRefusedByCriu: true })
         : error;
     });
     await processes.compare();

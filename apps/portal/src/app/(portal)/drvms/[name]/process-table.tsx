@@ -1,4 +1,5 @@
 'use client';
+import { type Localizable } from '@drvs/contracts/localizable';
 import { ActionIcon, Button, Group, Text, UnstyledButton } from '@mantine/core';
 import { IconArrowsExchange, IconX } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
@@ -13,7 +14,6 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { notifyDone } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
-import { useWords } from '@/parts/use-words';
 import { DRAGGED_PROCESS } from './dragged-process';
 import { isProgram } from './is-program';
 
@@ -195,7 +195,7 @@ const Row = memo(function Row({
       <td>{process.node}</td>
       <td>
         <StateBadge state={process.state} size="xs" />
-        {process.pinned && <PinnedNote english={process.pinned} />}
+        {process.pinned && <PinnedNote text={process.pinnedText ?? process.pinned} />}
         {process.checkpoints && (
           <CheckpointNote {...process.checkpoints} drvm={drvm} pid={process.pid} mayChange={mayChange} />
         )}
@@ -235,10 +235,10 @@ const Row = memo(function Row({
   );
 }, isSame);
 
-function PinnedNote({ english }: { english: string }): ReactNode {
+function PinnedNote({ text }: { text: Localizable }): ReactNode {
   const t = useTranslations('processes');
   const translate = useErrorText();
-  const reason = translate(useWords().phrase(english));
+  const reason = translate(text);
   return (
     <Text size="xs" c="dimmed" miw={100} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
       {t('pinned', { reason })}

@@ -217,7 +217,7 @@ export function NodeScreen({ name }: { name: string }) {
                           {rules.checks.map((check) => (
                             <List.Item key={check.name}>
                               <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} ·{' '}
-                              {translate(check.detail)}
+                              {translate(check.detailText ?? check.detail)}
                             </List.Item>
                           ))}
                         </List>
@@ -245,16 +245,16 @@ export function NodeScreen({ name }: { name: string }) {
                   : t('never')
               }
             />
-            {detail.kinds?.map(({ kind, isOffered, notes }) => (
+            {detail.kinds?.map(({ kind, isOffered, notes, noteTexts }) => (
               <Fact
                 key={kind}
                 name={t('drvmsOfKind', { kind })}
                 value={
                   <>
                     <div>{t(isOffered ? 'offered' : 'notOffered')}</div>
-                    {notes.map((note) => (
+                    {(noteTexts ?? notes).map(translate).map((note) => (
                       <Text key={note} size="sm" c="dimmed">
-                        {translate(note)}
+                        {note}
                       </Text>
                     ))}
                   </>
@@ -266,8 +266,8 @@ export function NodeScreen({ name }: { name: string }) {
               value={
                 <details>
                   <summary>{t('isolationDetails')}</summary>
-                  {detail.isolation.split(/, (?=[A-Z])/).map((part) => (
-                    <div key={part}>{phrase(part)}</div>
+                  {detail.isolationTexts.map(translate).map((part) => (
+                    <div key={part}>{part}</div>
                   ))}
                 </details>
               }

@@ -62,9 +62,9 @@ function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): 
         <JobState state={job.state} />
         <Text size="sm">
           {[
-            job.detail && translate(job.detail),
+            job.detail && translate(job.detailText ?? job.detail),
             job.comment,
-            ...job.notices.map((notice) => translate(notice)),
+            ...(job.noticeTexts ?? job.notices).map(translate),
           ]
             .filter(Boolean)
             .join(' · ')}
