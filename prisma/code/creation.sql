@@ -95,9 +95,9 @@ BEGIN
       ARRAY(SELECT jsonb_array_elements_text(r."nodeIds")::uuid)
     FROM jsonb_to_recordset(creation -> 'operations') AS r ("id" UUID, "kind" TEXT, "subject" TEXT, "drvmId" UUID,
       "params" JSONB, "requestedBy" TEXT, "requestId" TEXT, "deadlineAt" TIMESTAMPTZ, "nodeIds" JSONB);
-  INSERT INTO "operation_step" ("operation_id", "position", "name")
-    SELECT r."operationId", r."position", r."name"
-    FROM jsonb_to_recordset(creation -> 'steps') AS r ("operationId" UUID, "position" INTEGER, "name" TEXT);
+  INSERT INTO "operation_step" ("operation_id", "position", "name", "name_text")
+    SELECT r."operationId", r."position", r."name", r."nameText"
+    FROM jsonb_to_recordset(creation -> 'steps') AS r ("operationId" UUID, "position" INTEGER, "name" TEXT, "nameText" JSONB);
   INSERT INTO "event" ("kind", "text", "data", "tenant_id", "tenant", "drvm_id", "drvm")
     SELECT 'drvm.create', r."text", r."data", owner."id", owner."name", r."drvmId", r."drvm"
     FROM jsonb_to_recordset(creation -> 'events') AS r ("text" TEXT, "data" JSONB, "drvmId" UUID, "drvm" TEXT);

@@ -1,11 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EVENT_DATA, type EventKind, OPERATION_KINDS } from '@drvs/contracts';
+import { EVENT_DATA, type EventKind } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
-import { drvmCondition } from '../../apps/api/src/drvms/state/drvm-condition.js';
-import { maintenanceSteps } from '../../apps/api/src/orchestration/maintenance/maintenance-steps.js';
-import type { MaintenanceWork } from '../../apps/api/src/orchestration/maintenance/maintenance-work.js';
-import { planOperation } from '../support/operation-steps.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -13,7 +9,6 @@ const { apiTexts } = JSON.parse(read('apps/portal/src/messages/es.json')) as {
   apiTexts: {
     events: Record<string, Record<string, string>>;
     reasons: Record<string, string>;
-    phrases: { en: string }[];
   };
 };
 const sources = readdirSync(join(root, 'apps/api/src'), { recursive: true, encoding: 'utf8' })
@@ -62,43 +57,6 @@ describe('Reasons of planners in other languages than English', () => {
     const words = wordsOf(path, name);
     expect(words.length).toBeGreaterThan(3);
     expect(words.filter((word) => !(word in apiTexts.reasons))).toEqual([]);
-  });
-});
-
-describe('Phrases without a code', () => {
-  const known = apiTexts.phrases.map(
-    ({ en }) => new RegExp(`^${en.replace(/[().]/g, '\\$&').replace(/\{\d}/g, '.+')}$`),
-  );
-  const unknown = (phrases: string[]): string[] =>
-    phrases.filter((phrase) => !known.some((pattern) => pattern.test(phrase)));
-  const slices = [{ sliceId: 's', nodeId: 'n', nodeName: 'node1', index: 0 }];
-
-  it('are known of each step of an operation', () => {
-    const steps = OPERATION_KINDS.flatMap((kind) => planOperation(kind, slices));
-    const works: MaintenanceWork['work'][] = [
-      { kind: 'none' },
-      { kind: 'wait', withinSeconds: 1 },
-      { kind: 'power-cycle' },
-    ];
-    const asked = {
-      nodes: [{ id: 'n', name: 'node1' }],
-      atOnce: 1,
-      mode: 'return' as const,
-      by: { userId: null, tokenId: null, name: 'rosa' },
-    };
-    steps.push(...works.flatMap((work) => maintenanceSteps({ ...asked, work })));
-    const upgrade = { version: '0.3.0', confirmEach: false, restarts: [{ id: 'd', name: 'lab' }] };
-    steps.push(...maintenanceSteps({ ...asked, work: works[1], upgrade }));
-    expect(steps.length).toBeGreaterThan(20);
-    expect(unknown(steps.map(({ name }) => name))).toEqual([]);
-  });
-
-  it('are known of each condition of a DRVM', () => {
-    const conditions = ['starting', 'degraded', 'stopped', 'failed', 'absent', 'lost'] as const;
-    const details = conditions.map(
-      (condition) => drvmCondition('running', [{ node: 'node1', index: 0, condition }]).detail,
-    );
-    expect(unknown(details)).toEqual([]);
   });
 });
 

@@ -15,10 +15,35 @@ const NOT_IN_THE_PORTAL =
   /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/((linux|supervisor)\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
 
 /** Functions that take a text which the portal shows, wherever they are called. */
-const SHOWING = ['textFields', 'setDetail', 'holdForOwner', 'addNotice', 'requeuedAtRecall', 'pinnedError'];
+const SHOWING = [
+  'textFields',
+  'setDetail',
+  'holdForOwner',
+  'addNotice',
+  'requeuedAtRecall',
+  'pinnedError',
+  'once',
+];
 
 /** By file: the other variables, properties and functions in which such texts stand. */
 const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
+  'apps/api/src/cluster/power/power-state.ts': ['enter', 'fail', 'failToCome'],
+  'apps/api/src/drvms/images/image-steps.ts': ['STEP_NAMES'],
+  'apps/api/src/drvms/lifecycle/creation.ts': ['detail'],
+  'apps/api/src/drvms/resize/guest-resize.ts': ['ifSuspended'],
+  'apps/api/src/drvms/resize/resize-steps.ts': ['name'],
+  'apps/api/src/drvms/state/lost-slices.ts': ['what'],
+  'apps/api/src/orchestration/failure/failure-state.ts': ['enter', 'reason', 'why', 'says', 'inWords'],
+  'apps/api/src/orchestration/maintenance/maintenance-steps.ts': ['add', 'oneByOne', 'sideBySide'],
+  'apps/api/src/orchestration/plans/plan-steps.ts': ['name'],
+  'apps/api/src/orchestration/refresh/refresh-executor.ts': ['name'],
+  'libs/dvos/src/supervisor/primary/tasks.ts': [
+    'OUT_OF_MEMORY',
+    'PROCESS_OUT_OF_MEMORY',
+    'OVER_RESERVATION',
+    'RECLAIMED',
+    'DRVM_STOPPED',
+  ],
   'apps/api/src/drvms/lifecycle/queue.service.ts': ['this.#enqueue', 'this.#end'],
   'apps/api/src/monitoring/diagnosis/move-check.ts': ['warning'],
   'apps/node-agent/src/inventory/cdi.ts': ['NVIDIA_REMEDY', 'remedy', 'note'],

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode } from './errors.js';
 import type { ContainerContracts } from './method-contract.js';
+import { WARNING_TEXTS } from './views/common.js';
 
 /** A batch of an archive holds at most this many bytes of data and names, and this many pieces. */
 export const ARCHIVE_BATCH_BYTES = 512 * 1024;
@@ -105,6 +106,7 @@ export type KnownFiles = z.infer<typeof KnownFiles>;
 const ExportedBatch = z.object({
   pieces: Pieces,
   warnings: z.array(z.string()).optional(),
+  ...WARNING_TEXTS,
   /** The export is not at its end, and continues when a read brings the next page of known files. */
   needsKnown: z.boolean().optional(),
 });
@@ -259,5 +261,6 @@ export const SnapshotView = z.object({
     .array(z.string())
     .optional()
     .describe('Of a new snapshot: names each guest that could not be frozen'),
+  ...WARNING_TEXTS,
 });
 export type SnapshotView = z.infer<typeof SnapshotView>;

@@ -4,9 +4,10 @@ import { z } from 'zod';
 import { DrvsError } from './errors.js';
 import { GuestHardware, MAX_GUEST_DISKS, UserData } from './guest-hardware.js';
 import { TASK_HEADROOM_MIB } from './linux.js';
-import { msg } from './localizable/index.js';
+import { type Localizable, msg } from './localizable/index.js';
 import type { ContainerContracts } from './method-contract.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
+import { LocalizableView, WARNING_TEXTS } from './views/common.js';
 
 export const MAX_GUESTS = 16;
 /** Each part of the remote memory takes one of the guest's PCI slots. */
@@ -164,6 +165,7 @@ export const GuestRow = z.object({
   diskGiB: z.number().describe('Of all its disks'),
   hasAgent: z.boolean().optional().describe('Commands, files and SSH through DRVS need the agent'),
   warning: z.string().optional().describe('Its last restart cut its power, or a setting has no effect'),
+  warningText: LocalizableView.optional().describe('The warning, for translation'),
 });
 export type GuestRow = z.infer<typeof GuestRow>;
 
@@ -182,6 +184,7 @@ export type GuestAction = z.infer<typeof GuestAction>;
 export const DiskCopy = z.object({
   isReady: z.boolean(),
   warnings: z.array(z.string()),
+  ...WARNING_TEXTS,
   hasAgent: z.boolean().optional(),
   hasFirmware: z.boolean().optional().describe('The guest has booted with UEFI, so the export has that part'),
   disks: z.int().optional().describe('The number of disks, each of which is a download'),
@@ -212,7 +215,7 @@ export const GuestMethods = {
   'guest.growDisks': {
     policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
     params: z.object({ diskGiB: z.int() }),
-    result: z.object({ warnings: z.array(z.string()) }),
+    result: z.object({ warnings: z.array(z.string()), ...WARNING_TEXTS }),
   },
   /** Adds CPUs and memory to the running guests, up to these sizes of their slices. An absent amount stays as it is. */
   'guest.grow': {
@@ -222,7 +225,7 @@ export const GuestMethods = {
         z.object({ node: z.string(), cpuMilli: z.int().optional(), memoryMiB: z.int().optional() }),
       ),
     }),
-    result: z.object({ warnings: z.array(z.string()) }),
+    result: z.object({ warnings: z.array(z.string()), ...WARNING_TEXTS }),
   },
   'guest.list': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'guests' },
@@ -254,7 +257,7 @@ export const GuestMethods = {
     policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
     tags: ['changesGuest'],
     params: z.object({ name: z.string().max(255), action: z.enum(['create', 'restore', 'delete']) }),
-    result: z.object({ warnings: z.array(z.string()).optional() }),
+    result: z.object({ warnings: z.array(z.string()).optional(), ...WARNING_TEXTS }),
   },
 } as const satisfies ContainerContracts;
 
@@ -278,3 +281,19 @@ export const PoolDisksOwner = z.object({
   homeGiB: z.number(),
 });
 export type PoolDisksOwner = z.infer<typeof PoolDisksOwner>;
+
+export type PowerCutCause = 'timeout' | 'forced' | 'failure';
+
+/** @param seconds the time that the guest had to shut down */
+export function powerCutWarning(
+  guest: string,
+  cause: PowerCutCause,
+  seconds: number | undefined,
+): Localizable {
+  const why = {
+    timeout: msg`because it did not shut down within ${seconds} s (see \`drvs guest set --shutdown-timeout\`)`,
+    forced: msg`on request`,
+    failure: msg`by a failure`,
+  }[cause];
+  return msg`the power of ${guest} was cut ${why}; data that it had not written to its disk is lost`;
+}

@@ -13,7 +13,7 @@ const slices = [2, 0, 1].map((index) => ({
 describe('the plan of an operation', () => {
   test('a creation prepares all nodes before it signs, and signs before it starts any', () => {
     const phases = phasesOf(planOperation('drvm.create', slices));
-    expect(phases.map((phase) => phase.map(({ name }) => name))).toEqual([
+    expect(phases.map((phase) => phase.map(({ name }) => String(name)))).toEqual([
       ['create the certificate authority'],
       ['prepare the container on node1', 'prepare the container on node2', 'prepare the container on node3'],
       ['sign the certificates'],

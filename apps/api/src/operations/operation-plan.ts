@@ -1,10 +1,12 @@
+import { type Localizable } from '@drvs/contracts';
+
 /** The steps of one phase run concurrently; a phase begins when the one before has ended. */
 export interface PlannedStep<Action extends string = string> {
   position: number;
   phase: number;
   action: Action;
   /** What the user reads. */
-  name: string;
+  name: Localizable;
   /** The slice it is about, where it is about one. */
   slice: PlannedSlice | null;
 }
@@ -18,19 +20,20 @@ export interface PlannedSlice {
 
 export interface Phase<Action extends string> {
   action: Action;
-  name: string;
-  perNode: boolean;
+  /** A function makes it one step for each node. */
+  name: string | ((node: string) => Localizable);
 }
 
 export const once = <Action extends string>(action: Action, name: string): Phase<Action> => ({
   action,
   name,
-  perNode: false,
 });
-export const onEachNode = <Action extends string>(action: Action, name: string): Phase<Action> => ({
+export const onEachNode = <Action extends string>(
+  action: Action,
+  name: (node: string) => Localizable,
+): Phase<Action> => ({
   action,
   name,
-  perNode: true,
 });
 
 /** One step for each phase, or for each phase and slice. */
@@ -39,9 +42,9 @@ export function stepsOf<Action extends string>(
   slices: readonly PlannedSlice[] = [],
 ): PlannedStep<Action>[] {
   const ordered = [...slices].sort((a, b) => a.index - b.index);
-  const steps = phases.flatMap(({ action, name, perNode }, phase): Omit<PlannedStep<Action>, 'position'>[] =>
-    perNode
-      ? ordered.map((slice) => ({ phase, action, name: `${name} ${slice.nodeName}`, slice }))
+  const steps = phases.flatMap(({ action, name }, phase): Omit<PlannedStep<Action>, 'position'>[] =>
+    typeof name === 'function'
+      ? ordered.map((slice) => ({ phase, action, name: name(slice.nodeName), slice }))
       : [{ phase, action, name, slice: null }],
   );
   return steps.map((step, position) => ({ ...step, position }));

@@ -1,4 +1,10 @@
-import { type OperationKind, type OperationView, reviveMessage, textFields } from '@drvs/contracts';
+import {
+  type Localizable,
+  type OperationKind,
+  type OperationView,
+  reviveMessage,
+  textFields,
+} from '@drvs/contracts';
 import type { Operation, OperationStep, Prisma } from '../gen/client.js';
 
 /** An operation that has not been written yet, and its steps. */
@@ -14,7 +20,7 @@ export interface OperationRows {
     deadlineAt: string | null;
     nodeIds: string[];
   };
-  steps: { operationId: string; position: number; name: string }[];
+  steps: { operationId: string; position: number; name: string; nameText?: Localizable }[];
 }
 
 export type OperationWithSteps = Operation & { steps: OperationStep[] };
@@ -29,8 +35,8 @@ export function operationView(row: OperationWithSteps, awaits: string[]): Operat
     state: row.state,
     progress: row.progress,
     subject: row.subject,
-    steps: row.steps.map(({ name, state, startedAt, endedAt, error, errorText }) => ({
-      name,
+    steps: row.steps.map(({ name, nameText, state, startedAt, endedAt, error, errorText }) => ({
+      ...textFields('name', reviveMessage(name, nameText)),
       state,
       startedAt: iso(startedAt),
       endedAt: iso(endedAt),
@@ -57,7 +63,14 @@ export function acceptedView({ operation, steps }: OperationRows, createdAt: Dat
     state: 'queued',
     progress: 0,
     subject,
-    steps: steps.map(({ name }) => ({ name, state: 'pending', startedAt: null, endedAt: null, error: null })),
+    steps: steps.map(({ name, nameText }) => ({
+      name,
+      nameText,
+      state: 'pending',
+      startedAt: null,
+      endedAt: null,
+      error: null,
+    })),
     result: null,
     error: null,
     requestedBy,

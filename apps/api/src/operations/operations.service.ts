@@ -6,6 +6,7 @@ import {
   type OperationState,
   type OperationView,
   type Page,
+  textFields,
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
@@ -116,7 +117,9 @@ export class OperationsService {
       deadlineAt: requestedDeadline(Date.now()),
       nodeIds: await nodesOf(tx, kind, slices, params, executor.nodeNames?.(params) ?? []),
       steps: {
-        create: executor.plan(kind, slices, params).map(({ position, name }) => ({ position, name })),
+        create: executor
+          .plan(kind, slices, params)
+          .map(({ position, name }) => ({ position, ...textFields('name', name) })),
       },
     });
     this.database.afterCommit(tx, () => this.#admit());
@@ -159,7 +162,7 @@ export class OperationsService {
         .map(({ position, name }) => ({
           operationId: id,
           position,
-          name,
+          ...textFields('name', name),
         })),
     };
   }

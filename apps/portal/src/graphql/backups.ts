@@ -105,6 +105,7 @@ export const CreateSnapshotMutation = graphql(`
     createSnapshot(drvm: $drvm) {
       name
       warnings
+      warningTexts
     }
   }
 `);

@@ -16,6 +16,7 @@ export const DrvmsQuery = graphql(`
         state
         suspended
         detail
+        detailText
         createdAt
         slices {
           id
@@ -68,6 +69,7 @@ export const DrvmQuery = graphql(`
       state
       suspended
       detail
+      detailText
       createdAt
       generation
       replicas
@@ -297,6 +299,7 @@ export const DrvmStateQuery = graphql(`
       state
       suspended
       detail
+      detailText
       generation
     }
   }

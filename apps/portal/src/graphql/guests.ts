@@ -13,6 +13,7 @@ export const GuestsQuery = graphql(`
       pagingBytesPerSecond
       hasAgent
       warning
+      warningText
     }
   }
 `);

@@ -10,6 +10,7 @@ export const HomeQuery = graphql(`
         state
         suspended
         detail
+        detailText
         memoryMiB
         diskGiB
         usedDiskMiB

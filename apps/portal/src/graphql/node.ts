@@ -7,6 +7,7 @@ export const NodePowerQuery = graphql(`
       state
       since
       reason
+      reasonText
       driver
       automatic
       watts
@@ -71,11 +72,13 @@ export const NodeFailureQuery = graphql(`
       phase
       since
       reason
+      reasonText
       heldUntil
       evidence {
         at
         by
         says
+        saysText
       }
     }
   }

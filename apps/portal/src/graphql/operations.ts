@@ -15,6 +15,7 @@ graphql(`
     endedAt
     steps {
       name
+      nameText
       state
       startedAt
       endedAt

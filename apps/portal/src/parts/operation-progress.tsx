@@ -1,4 +1,5 @@
 'use client';
+import { type Localizable } from '@drvs/contracts/localizable';
 import { Alert, CloseButton, Group, Paper, Progress, Stack, Text } from '@mantine/core';
 import { IconCircleCheck, IconCircleDashed, IconCircleX, IconLoader2 } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
@@ -12,7 +13,6 @@ import { OperationActions } from './operation-actions';
 import { Refusal } from './refusal';
 import { StateBadge } from './state-badge';
 import { useMoment } from './use-moment';
-import { useWords } from './use-words';
 
 const ENDED = ['succeeded', 'failed', 'cancelled', 'compensated'];
 
@@ -40,7 +40,6 @@ function movedOf(result: string | null | undefined): Moved | null {
 export function OperationProgress({ id, onClose }: { id: string; onClose?: () => void }) {
   const t = useTranslations('operation');
   const { bytes, duration } = useAmounts();
-  const { phrase } = useWords();
   const moment = useMoment();
   const translate = useErrorText();
   const [{ data, error }] = useSubscription({ query: OperationSubscription, variables: { id } });
@@ -54,8 +53,13 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
   }
   const hasEnded = ENDED.includes(operation.state);
   const moved = movedOf(operation.result);
-  const { warnings = [], undo }: { warnings?: string[]; undo?: { keptUntil?: string } } =
-    JSON.parse(operation.result || 'null') ?? {};
+  const {
+    warnings = [],
+    warningTexts = warnings,
+    undo,
+  }: { warnings?: string[]; warningTexts?: Localizable[]; undo?: { keptUntil?: string } } = JSON.parse(
+    operation.result || 'null',
+  ) ?? {};
   return (
     <Paper
       className="card"
@@ -89,7 +93,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
               <Group key={step.name} gap={6} wrap="nowrap" align="flex-start">
                 <Icon size={16} aria-hidden style={{ flex: 'none', marginTop: 2 }} />
                 <Text size="xs">
-                  {phrase(step.name)}
+                  {translate(step.nameText ?? step.name)}
                   {step.error &&
                     step.error !== operation.error?.message &&
                     ` – ${translate(step.errorText ?? step.error)}`}
@@ -109,9 +113,9 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
           </Alert>
         )}
         {undo?.keptUntil && <Alert color="teal">{t('undoRestore', { until: moment(undo.keptUntil) })}</Alert>}
-        {warnings.map((warning) => (
+        {warningTexts.map(translate).map((warning) => (
           <Alert key={warning} color="yellow">
-            {phrase(warning)}
+            {warning}
           </Alert>
         ))}
         {operation.error && <Refusal error={operation.error} />}

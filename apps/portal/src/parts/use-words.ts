@@ -12,19 +12,6 @@ interface ClusterEvent {
   node?: string | null;
 }
 
-/** What stands in a phrase where names do. */
-const NAMES = { 0: '\u{1}', 1: '\u{1}', 2: '\u{1}', 3: '\u{1}' };
-/** By English phrase: its pattern, with names in it. */
-const patterns = new Map<string, RegExp>();
-
-function patternOf(phrase: string): RegExp {
-  const known = patterns.get(phrase);
-  if (known) return known;
-  const pattern = new RegExp(`^${phrase.replace(/[().]/g, '\\$&').replaceAll(NAMES[0], '(.+)')}$`);
-  patterns.set(phrase, pattern);
-  return pattern;
-}
-
 /**
  * The API's English texts in the reader's language: by its code, with the data that it gives beside. The messages
  * `apiTexts` hold the translations; English has none, and a text without one is shown as it came.
@@ -65,20 +52,5 @@ export function useWords() {
     if (wanted.some((value) => value === null || value === undefined)) return text;
     return t(key, values as Record<string, string | number>);
   };
-  /** Of phrases without a code: what the steps of an operation do, why a DRVM or a node is as it is. */
-  const phrase = (english: string): string => {
-    const known = (part: string): string | null => {
-      for (let place = 0; t.has(`phrases.${place}.en`); place++) {
-        const names = patternOf(t(`phrases.${place}.en`, NAMES))
-          .exec(part)
-          ?.slice(1);
-        if (names) return t(`phrases.${place}.own`, Object.fromEntries(names.entries()));
-      }
-      return null;
-    };
-    // A DRVM's detail lists its containers.
-    const parts = () => english.split('; ').map((part) => known(part) ?? part);
-    return known(english) ?? parts().join('; ');
-  };
-  return { reason, cannotLeave, event, named, phrase };
+  return { reason, cannotLeave, event, named };
 }

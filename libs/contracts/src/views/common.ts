@@ -43,3 +43,8 @@ export interface Page<T> {
   items: T[];
   nextCursor: string | null;
 }
+
+/** The field beside a list of `warnings`. */
+export const WARNING_TEXTS = {
+  warningTexts: z.array(LocalizableView).optional().describe('The warnings, for translation'),
+};

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { GuestHardware } from '../guest-hardware.js';
-import { Timestamp } from './common.js';
+import { LocalizableView, Timestamp } from './common.js';
 import { DRVM_STATES, IDLE_ACTIONS } from './enumerations.js';
 import { OperationView } from './operations.js';
 
@@ -48,6 +48,7 @@ export const DrvmView = z.object({
   accounts: z.enum(['personal', 'site']).optional().describe('Absent if its people share one account'),
   state: z.enum(DRVM_STATES),
   detail: z.string().describe('Why it is not in its desired state'),
+  detailText: LocalizableView.optional().describe('The detail, for translation'),
   nodes: z.array(DrvmSlice),
   replicas: z
     .int()

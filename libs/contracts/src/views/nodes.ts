@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { NodeKind } from '../node-kinds.js';
 import { Device, NetworkInterface, NodeInventory } from '../resources.js';
 import { AllocationView } from './allocations.js';
-import { Amounts, Timestamp } from './common.js';
+import { Amounts, LocalizableView, Timestamp } from './common.js';
 import { FAILURE_PHASES, PROBATIONS } from './enumerations.js';
 
 export const NodeView = z.object({
@@ -79,8 +79,16 @@ export const NodeFailureView = z
     since: Timestamp,
     deadline: Timestamp.nullable(),
     reason: z.string(),
+    reasonText: LocalizableView.optional().describe('The reason, for translation'),
     evidence: z
-      .array(z.object({ at: Timestamp, by: z.string(), says: z.string() }))
+      .array(
+        z.object({
+          at: Timestamp,
+          by: z.string(),
+          says: z.string(),
+          saysText: LocalizableView.optional().describe('What it says, for translation'),
+        }),
+      )
       .describe('Evidence of the failure, oldest first'),
     returns: z.array(Timestamp).describe('When the node came back, within the flap detection window'),
     heldUntil: Timestamp.nullable(),

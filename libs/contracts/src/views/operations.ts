@@ -16,6 +16,7 @@ export type LostProcess = z.infer<typeof LostProcess>;
 
 const OperationStep = z.object({
   name: z.string(),
+  nameText: LocalizableView.optional().describe('The name, for translation'),
   state: z.enum(['pending', 'running', 'succeeded', 'failed', 'skipped', 'compensated']),
   startedAt: Timestamp.nullable(),
   endedAt: Timestamp.nullable(),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { Timestamp } from './common.js';
+import { LocalizableView, Timestamp } from './common.js';
 import { POWER_DRIVERS, POWER_STATES } from './enumerations.js';
 
 export const PowerModelView = z.object({
@@ -25,6 +25,7 @@ export const NodePowerView = z.object({
   attempts: z.int(),
   failures: z.int().describe('Consecutive failures to power on'),
   reason: z.string(),
+  reasonText: LocalizableView.optional().describe('The reason, for translation'),
   driver: z.enum(POWER_DRIVERS),
   settings: z.record(z.string(), z.unknown()).describe("The driver's settings, without secrets"),
   hasSecret: z.boolean(),

@@ -62,6 +62,7 @@ export const HomeView = z.object({
         owner: true,
         onDemand: true,
         detail: true,
+        detailText: true,
       }).extend({
         suspended: DrvmView.shape.suspended,
         access: Access,

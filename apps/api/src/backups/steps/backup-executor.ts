@@ -1,4 +1,11 @@
-import { capabilitiesOf, DrvsError, msg, type OperationKind } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type Localizable,
+  msg,
+  type OperationKind,
+  textsFields,
+} from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
@@ -131,14 +138,14 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       return {};
     }
     const isStopped = step.context.kind === 'drvm.backup';
-    const warnings: string[] = [];
-    const warn = (text: string): void => {
+    const warnings: Localizable[] = [];
+    const warn = (text: Localizable): void => {
       warnings.push(text);
-      step.context.log(text);
+      step.context.log(String(text));
     };
     if (!isStored) await this.#storeDrvm(step, restic, about, warn);
     if (isStopped) await step.stop();
-    return warnings.length > 0 ? { output: { warnings } } : {};
+    return warnings.length > 0 ? { output: textsFields('warning', warnings) } : {};
   }
 
   async #storeDrvm(step: BackupStep, ...[restic, about, warn]: Parameters<StoreDrvm>): Promise<void> {
@@ -182,10 +189,18 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     }
     const { files, bytes, drvm } = await this.catalog.manifest(backup);
     const subject = drvm?.name ?? CONTROL_PLANE;
-    const stored = context.outputOf('backup-store', null) as { warnings?: string[] } | null | undefined;
+    const stored = context.outputOf('backup-store', null) as
+      | { warnings?: string[]; warningTexts?: Localizable[] }
+      | null
+      | undefined;
     return {
       output: { dataBytes },
-      result: { backup, files, bytes, ...(stored?.warnings && { warnings: stored.warnings }) },
+      result: {
+        backup,
+        files,
+        bytes,
+        ...(stored?.warnings && { warnings: stored.warnings, warningTexts: stored.warningTexts }),
+      },
       skipped: isWanted ? undefined : 'not requested',
       event: isNew
         ? { kind: 'backup.created', text: `${subject} is backed up as ${backup}`, data: { backup, subject } }

@@ -1,6 +1,13 @@
 /** Reads the queue and the changed files of a `linux` DRVM. After an interruption, it continues on the primary of that time. */
 import { randomUUID } from 'node:crypto';
-import { type ArchivePiece, type ExportPosition, MAX_OPEN_LINKS } from '@drvs/contracts';
+import {
+  type ArchivePiece,
+  type ExportPosition,
+  type Localizable,
+  MAX_OPEN_LINKS,
+  msg,
+  reviveMessages,
+} from '@drvs/contracts';
 import type { PreviousFiles } from '../repository/incremental/previous-files.js';
 import type { Change, ChangeSource } from '../repository/incremental/write-changes.js';
 import { isLastPiece } from '../repository/tar.js';
@@ -27,7 +34,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   constructor(
     private readonly newOutage: () => Reconnect,
     private readonly findWritten: () => Promise<ReadonlySet<string> | undefined>,
-    private readonly onWarning: (text: string) => void,
+    private readonly onWarning: (text: Localizable) => void,
   ) {}
 
   async begin(primary: Primary): Promise<void> {
@@ -51,7 +58,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
         agent.callContainer(drvmId, 'job.export', { after }, { signal, timeoutMs: CALL_TIMEOUT_MS }),
       );
       if (result.lost.length > 0)
-        this.onWarning(`jobs whose scripts are lost were left out: ${result.lost.join(', ')}`);
+        this.onWarning(msg`jobs whose scripts are lost were left out: ${result.lost.join(', ')}`);
       yield { page: Buffer.from(body).toString(), jobs: result.jobs };
       next = result.next;
     }
@@ -61,7 +68,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
     await previous.nextPage();
     for (;;) {
       const { result, body } = await this.#resuming((reader) => reader.next(() => previous.page));
-      for (const warning of result.warnings ?? []) this.onWarning(warning);
+      for (const warning of reviveMessages(result.warnings, result.warningTexts)) this.onWarning(warning);
       this.readBytes += body.length;
       let at = 0;
       for (const piece of result.pieces) {

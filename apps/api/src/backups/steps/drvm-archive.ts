@@ -1,6 +1,12 @@
 /** Moves a DRVM's files between its primary container and the API. */
 import { randomUUID } from 'node:crypto';
-import type { ArchiveBatch, ExportedBatch, KnownFiles } from '@drvs/contracts';
+import {
+  type ArchiveBatch,
+  type ExportedBatch,
+  type KnownFiles,
+  type Localizable,
+  reviveMessages,
+} from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { SparseUnpacker } from '../repository/sparse-unpacker.js';
 import { type ArchiveSource, lengthOf, type Manifest } from '../repository/stored-backup.js';
@@ -61,7 +67,7 @@ export async function endExport({ primary: { agent, drvmId }, session }: ExportR
 export async function exportFiles<T>(
   { agent, drvmId, signal }: Primary,
   use: (source: ArchiveSource) => Promise<T>,
-  onWarning: (text: string) => void,
+  onWarning: (text: Localizable) => void,
 ): Promise<T> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
@@ -69,7 +75,7 @@ export async function exportFiles<T>(
   async function* batches(): AsyncGenerator<ArchiveBatch> {
     for (;;) {
       const { result, body } = await reader.next();
-      for (const warning of result.warnings ?? []) onWarning(warning);
+      for (const warning of reviveMessages(result.warnings, result.warningTexts)) onWarning(warning);
       if (result.pieces.length === 0) return;
       yield { pieces: result.pieces, body };
     }

@@ -1,6 +1,6 @@
 /** The backup of a `linux` DRVM, which builds on its previous backup and outlasts the maintenance of its nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type ErrorCode, msg, OpenForWriting } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, type Localizable, msg, OpenForWriting } from '@drvs/contracts';
 import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { isPresent } from '../../platform/resources/parking.js';
@@ -30,7 +30,7 @@ export async function backUpChanges(
   catalog: BackupCatalog,
   restic: Restic,
   about: About,
-  warn: (text: string) => void,
+  warn: (text: Localizable) => void,
 ): Promise<Manifest> {
   const startedAt = new Date();
   const write = async (parent: Manifest | undefined): Promise<Manifest> => {

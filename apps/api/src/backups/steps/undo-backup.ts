@@ -1,5 +1,5 @@
 /** The backup that a restore in place makes of the files that it replaces. Restoring it undoes the restore. */
-import { DrvsError, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
 import { newId } from '../../platform/database/new-id.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
@@ -13,7 +13,7 @@ const DAY_MS = 86_400_000;
 export type StoreDrvm = (
   restic: Restic,
   about: Omit<About, 'drvm'>,
-  warn: (text: string) => void,
+  warn: (text: Localizable) => void,
 ) => Promise<void>;
 
 export interface UndoBackup {

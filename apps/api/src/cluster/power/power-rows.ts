@@ -1,6 +1,6 @@
-import type { PowerState } from '@drvs/contracts';
+import { type PowerState, reviveMessage, textFields } from '@drvs/contracts';
 import type { NodePower } from '../../gen/client.js';
-import type { PowerRecord } from './power-state.js';
+import { isReadOff, type PowerRecord } from './power-state.js';
 
 /** The state machine's record as the ledger keeps it. */
 export function recordOf(row: NodePower): PowerRecord {
@@ -11,6 +11,7 @@ export function recordOf(row: NodePower): PowerRecord {
     leftMs: row.leftMs,
     attempts: row.attempts,
     failures: row.failures,
-    reason: row.reason,
+    ...textFields('reason', reviveMessage(row.reason, row.reasonText)),
+    isReadOff: isReadOff(row) || undefined,
   };
 }

@@ -1,4 +1,4 @@
-import type { PowerState } from '@drvs/contracts';
+import { type Localizable, msg, type PowerState, textFields } from '@drvs/contracts';
 
 /**
  * The power of a node, written down once:
@@ -29,6 +29,9 @@ export interface PowerRecord {
   /** Times in a row that it failed to come back. */
   failures: number;
   reason: string;
+  reasonText?: Localizable;
+  /** It is off by its driver's word. */
+  isReadOff?: boolean;
 }
 
 /** What is seen of the node at a check. */
@@ -76,24 +79,30 @@ const MAX_CUTS = 2;
 const MAX_SWITCH_ONS = 3;
 export const QUARANTINE_AFTER = 2;
 
-const READ_OFF = 'its driver reports that it is off';
-
 /** Whether a node is off by its driver's word, and not only silent after a shutdown. */
-export const isReadOff = (power: { state: string; reason: string } | null): boolean =>
-  power?.state === 'off' && power.reason === READ_OFF;
+export const isReadOff = (power: { state: string; since: Date; readOffAt: Date | null } | null): boolean =>
+  power?.state === 'off' && power.readOffAt?.getTime() === power.since.getTime();
 
 /** Which request is taken in which state; any other is refused. A cancelled switch is asked for the other way. */
 const MAY_GO_OFF: ReadonlySet<PowerState> = new Set(['on', 'failed', 'powering-on', 'joining']);
 const MAY_GO_ON: ReadonlySet<PowerState> = new Set(['off', 'failed', 'powering-off']);
 
 /** Null when it is so already, or on its way. @param reason who asked, and why */
-export function askedOff(record: PowerRecord, reason: string, nowMs: number): PowerRecord | null | 'refused' {
+export function askedOff(
+  record: PowerRecord,
+  reason: Localizable,
+  nowMs: number,
+): PowerRecord | null | 'refused' {
   if (record.state === 'off' || record.state === 'powering-off') return null;
   if (!MAY_GO_OFF.has(record.state)) return 'refused';
   return enter(record, 'powering-off', reason, nowMs);
 }
 
-export function askedOn(record: PowerRecord, reason: string, nowMs: number): PowerRecord | null | 'refused' {
+export function askedOn(
+  record: PowerRecord,
+  reason: Localizable,
+  nowMs: number,
+): PowerRecord | null | 'refused' {
   if (record.state === 'on' || record.state === 'powering-on' || record.state === 'joining') return null;
   if (!MAY_GO_ON.has(record.state)) return 'refused';
   if (record.state !== 'powering-off') return enter(record, 'powering-on', reason, nowMs);
@@ -103,14 +112,28 @@ export function askedOn(record: PowerRecord, reason: string, nowMs: number): Pow
 }
 
 /** An operator has inspected the node: it is in service again. */
-export function released(record: PowerRecord, isHeard: boolean, reason: string, nowMs: number): PowerRecord {
+export function released(
+  record: PowerRecord,
+  isHeard: boolean,
+  reason: Localizable,
+  nowMs: number,
+): PowerRecord {
   const state =
     record.state === 'quarantined' || record.state === 'failed' ? (isHeard ? 'on' : 'off') : record.state;
   return { ...enter(record, state, reason, nowMs), failures: 0 };
 }
 
-function enter(record: PowerRecord, state: PowerState, reason: string, nowMs: number): PowerRecord {
-  return { ...record, state, sinceMs: nowMs, lookedAtMs: nowMs, leftMs: null, attempts: 0, reason };
+function enter(record: PowerRecord, state: PowerState, reason: Localizable, nowMs: number): PowerRecord {
+  return {
+    ...record,
+    state,
+    sinceMs: nowMs,
+    lookedAtMs: nowMs,
+    leftMs: null,
+    attempts: 0,
+    isReadOff: undefined,
+    ...textFields('reason', reason),
+  };
 }
 
 /** Advances a node's state, and returns what to do. Pure: the same record and sight give the same step. */
@@ -154,10 +177,15 @@ export function advance(
 }
 
 function advanceOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
-  if (sight.reading === 'off') return come(enter(record, 'off', READ_OFF, nowMs), null, 0);
+  if (sight.reading === 'off')
+    return come(
+      { ...enter(record, 'off', 'its driver reports that it is off', nowMs), isReadOff: true },
+      null,
+      0,
+    );
   const wasAsked = record.attempts > 0;
   if (wasAsked && sight.reading === 'unknown' && sight.silentMs >= SILENT_FOR_MS) {
-    const reason = `it was asked to shut down and has been silent for ${Math.round(sight.silentMs / 1000)} s; its power state cannot be read`;
+    const reason = msg`it was asked to shut down and has been silent for ${Math.round(sight.silentMs / 1000)} s; its power state cannot be read`;
     return come(enter(record, 'off', reason, nowMs), null, 0);
   }
   if (!wasAsked) return act(record, 'ask-off', limits.gracefulMs);
@@ -165,7 +193,9 @@ function advanceOff(record: PowerRecord, sight: PowerSight, nowMs: number, limit
   if (limits.canCut && record.attempts <= MAX_CUTS) return act(record, 'cut', limits.cutMs);
   return fail(
     record,
-    `it did not power off after ${record.attempts} ${record.attempts === 1 ? 'attempt' : 'attempts'}`,
+    record.attempts === 1
+      ? 'it did not power off after 1 attempt'
+      : msg`it did not power off after ${record.attempts} attempts`,
     nowMs,
   );
 }
@@ -184,7 +214,7 @@ function advanceOn(record: PowerRecord, sight: PowerSight, nowMs: number, limits
   if (!wasSwitched) return act(record, isGoingDown ? 'cycle' : 'switch-on', limits.bootMs);
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
   if (record.attempts >= MAX_SWITCH_ONS) {
-    return failToCome(record, `it was switched on ${record.attempts} times and sent no heartbeat`, nowMs);
+    return failToCome(record, msg`it was switched on ${record.attempts} times and sent no heartbeat`, nowMs);
   }
   // On and silent: it hangs.
   return act(record, sight.reading === 'on' && limits.canCut ? 'cycle' : 'switch-on', limits.bootMs);
@@ -205,7 +235,11 @@ function advanceJoining(
   }
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
   if (record.attempts >= MAX_SWITCH_ONS) {
-    return failToCome(record, `it sent a heartbeat but did not join within ${limits.joinMs / 1000} s`, nowMs);
+    return failToCome(
+      record,
+      msg`it sent a heartbeat but did not join within ${limits.joinMs / 1000} s`,
+      nowMs,
+    );
   }
   const again = { ...enter(record, 'powering-on', 'it did not join', nowMs), attempts: record.attempts };
   return { ...act(again, limits.canCut ? 'cycle' : 'switch-on', limits.bootMs), entered: 'powering-on' };
@@ -225,10 +259,10 @@ const come = (record: PowerRecord, leftMs: number | null, attempts: number): Pow
   entered: record.state,
 });
 
-const fail = (record: PowerRecord, reason: string, nowMs: number): PowerStep =>
+const fail = (record: PowerRecord, reason: Localizable, nowMs: number): PowerStep =>
   come(enter(record, 'failed', reason, nowMs), null, 0);
 
-function failToCome(record: PowerRecord, reason: string, nowMs: number): PowerStep {
+function failToCome(record: PowerRecord, reason: Localizable, nowMs: number): PowerStep {
   const failures = record.failures + 1;
   const state = failures >= QUARANTINE_AFTER ? 'quarantined' : 'failed';
   return come({ ...enter(record, state, reason, nowMs), failures }, null, 0);
@@ -246,5 +280,5 @@ export function actionFailed(
   nowMs: number,
 ): PowerRecord {
   if (action === 'ask-off' && !limits.canCut) return fail(record, why, nowMs).record;
-  return { ...record, leftMs: 0, reason: why };
+  return { ...record, leftMs: 0, ...textFields('reason', why) };
 }

@@ -62,5 +62,7 @@ function columnsOf(record: PowerRecord): Change {
     attempts: record.attempts,
     failures: record.failures,
     reason: record.reason.slice(0, 1_000),
+    reasonText: record.reasonText ?? '',
+    readOffAt: record.isReadOff ? new Date(record.sinceMs) : null,
   };
 }

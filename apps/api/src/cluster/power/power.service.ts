@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, msg, type PowerState } from '@drvs/contracts';
+import { DrvsError, msg, type PowerState, reviveMessage, textFields } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import type { NodePower, Prisma } from '../../gen/client.js';
@@ -129,8 +129,8 @@ export class PowerService {
       const record = recordOf(row);
       const asked =
         to === 'off'
-          ? askedOff(record, `${options.by} switched it off`, Date.now())
-          : askedOn(record, `${options.by} switched it on`, Date.now());
+          ? askedOff(record, msg`${options.by} switched it off`, Date.now())
+          : askedOn(record, msg`${options.by} switched it on`, Date.now());
       if (asked === null) return;
       if (asked === 'refused') throw refusedIn(node.name, record);
       if (driver.name === 'none') throw noDriverError(node.name);
@@ -200,9 +200,9 @@ export class PowerService {
     }
   }
 
-  async #failed({ nodeId, state, reason }: NodePower): Promise<DrvsError> {
+  async #failed({ nodeId, state, reason, reasonText }: NodePower): Promise<DrvsError> {
     const { name } = await this.node(this.database.unrestricted, nodeId);
-    return new DrvsError('PowerFailed', msg`${name} is ${state}: ${reason}`, {
+    return new DrvsError('PowerFailed', msg`${name} is ${state}: ${reviveMessage(reason, reasonText)}`, {
       hint: msg`Test the driver: drvs node power test ${name}${state === 'quarantined' ? `; then: drvs node release ${name}` : ''}`,
     });
   }
@@ -334,8 +334,13 @@ export class PowerService {
             leftMs: null,
             attempts: 0,
           };
-          const reason = 'its power was cut after it was lost';
-          await powerRepository.setState(tx, nodeId, { ...record, reason }, { inventoryAt: null });
+          const reason = textFields('reason', 'its power was cut after it was lost');
+          await powerRepository.setState(
+            tx,
+            nodeId,
+            { ...record, ...reason, isReadOff: false },
+            { inventoryAt: null },
+          );
         });
         return { isOff: true, says: `${driver.name}: ${detail}` };
       }
@@ -350,7 +355,7 @@ export class PowerService {
     const node = await this.node(tx, nodeId);
     const record = recordOf(row);
     const isHeard = nodeState({ ...node, wantedState: 'active' }, 0, Date.now()) === 'up';
-    const after = released(record, isHeard, `released by ${by}`, Date.now());
+    const after = released(record, isHeard, msg`released by ${by}`, Date.now());
     await powerRepository.setState(tx, nodeId, after);
     return after.state;
   }
@@ -393,8 +398,8 @@ export function requireMayGoOff(node: PoweredNode, isForced: boolean): void {
   );
 }
 
-const refusedIn = (name: string, { state, reason }: PowerRecord): DrvsError =>
-  new DrvsError('StateConflict', msg`${name} is ${state}: ${reason}`, {
+const refusedIn = (name: string, { state, reason, reasonText }: PowerRecord): DrvsError =>
+  new DrvsError('StateConflict', msg`${name} is ${state}: ${reviveMessage(reason, reasonText)}`, {
     hint:
       state === 'quarantined'
         ? msg`When it is repaired: drvs node release ${name}`

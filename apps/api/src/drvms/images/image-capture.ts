@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { DrvsError, GuestHardware, msg } from '@drvs/contracts';
+import { DrvsError, GuestHardware, type Localizable, msg, reviveMessages } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { Database } from '../../platform/database/database.js';
@@ -28,7 +28,7 @@ export class ImageCapture {
     { drvmId, guest, asIs, withHomes }: Capture,
     upload: (bytes: AsyncIterable<Uint8Array>) => Promise<void>,
     signal: AbortSignal,
-  ): Promise<string[]> {
+  ): Promise<Localizable[]> {
     const copy = { guest, copy: randomUUID() };
     const find = (): Promise<DrvmRow> => findDrvm(this.database.unrestricted, drvmId);
     let drvm = await find();
@@ -40,6 +40,7 @@ export class ImageCapture {
           disks = 1,
           hasAgent = drvm.image === null,
           warnings,
+          warningTexts,
         } = await this.disks.call(drvm, 'guest.copyDisk', copy);
         if (!isReady) continue;
         if (!hasAgent && !asIs) {
@@ -61,7 +62,7 @@ export class ImageCapture {
           );
         }
         await upload((await this.disks.read(drvm, copy, { part: disks > 1 ? 'all' : 'disk' }, signal)).bytes);
-        return warnings;
+        return reviveMessages(warnings, warningTexts);
       }
     } finally {
       await this.disks.discard(drvm, copy);

@@ -1,4 +1,4 @@
-import { DrvsError, ImageSource, type OperationKind } from '@drvs/contracts';
+import { DrvsError, ImageSource, type OperationKind, textsFields } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -115,7 +115,12 @@ export class ImageExecutor implements StepExecutor {
         throw error instanceof DrvsError && error.details?.maxBytes === room.bytes ? room.exceeded() : error;
       });
     return {
-      result: { image: name, imageId: id, digest: facts.digest, ...(warnings?.length && { warnings }) },
+      result: {
+        image: name,
+        imageId: id,
+        digest: facts.digest,
+        ...(warnings?.length && textsFields('warning', warnings)),
+      },
       event: {
         kind: 'image.created',
         tenant: tenant.name,

@@ -1,5 +1,6 @@
 /** Turns the events of a DRVM during an operation into that operation's warnings. Event ids are compared, because the nodes' clocks differ. */
 
+import { type Localizable, type PowerCutCause, powerCutWarning, reviveMessage } from '@drvs/contracts';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -14,11 +15,15 @@ export async function warningsDuring(
   tx: Pick<Transaction, 'event'>,
   { drvmId, params }: OperationContext,
   kind: 'guest.power-cut' | 'process.at-risk',
-): Promise<string[]> {
+): Promise<Localizable[]> {
   if (typeof params.afterEvent !== 'string') return [];
   const events = await tx.event.findMany({
     where: { id: { gt: BigInt(params.afterEvent) }, drvmId, kind },
     orderBy: { id: 'asc' },
   });
-  return events.map(({ text }) => text);
+  if (kind !== 'guest.power-cut') return events.map(({ text }) => text);
+  return events.map(({ text, data }) => {
+    const { guest, cause, seconds } = data as { guest: string; cause: PowerCutCause; seconds?: number };
+    return reviveMessage(text, powerCutWarning(guest, cause, seconds));
+  });
 }

@@ -1,4 +1,4 @@
-import type { OperationKind } from '@drvs/contracts';
+import { msg, type OperationKind } from '@drvs/contracts';
 import {
   once,
   onEachNode,
@@ -39,27 +39,30 @@ export interface LifecycleStep extends PlannedStep<Action> {
 const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
   'drvm.create': [
     once('authority', 'create the certificate authority'),
-    onEachNode('prepare', 'prepare the container on'),
+    onEachNode('prepare', (node) => msg`prepare the container on ${node}`),
     once('sign', 'sign the certificates'),
-    onEachNode('start', 'start the container on'),
+    onEachNode('start', (node) => msg`start the container on ${node}`),
     once('await-running', 'wait until all containers run'),
   ],
   'drvm.start': [
-    onEachNode('prepare', 'prepare the container on'),
+    onEachNode('prepare', (node) => msg`prepare the container on ${node}`),
     once('sign', 'sign the certificates'),
-    onEachNode('start', 'start the container on'),
+    onEachNode('start', (node) => msg`start the container on ${node}`),
     once('await-running', 'wait until all containers run'),
   ],
   'drvm.stop': [
-    onEachNode('stop', 'stop the container on'),
+    onEachNode('stop', (node) => msg`stop the container on ${node}`),
     once('settle-stopped', 'mark the DRVM as stopped'),
   ],
   'drvm.suspend': [
     once('suspend', 'save the programs'),
-    onEachNode('stop', 'stop the container on'),
+    onEachNode('stop', (node) => msg`stop the container on ${node}`),
     once('settle-stopped', 'mark the DRVM as suspended'),
   ],
-  'drvm.delete': [onEachNode('delete', 'delete the container on'), once('release', 'release the resources')],
+  'drvm.delete': [
+    onEachNode('delete', (node) => msg`delete the container on ${node}`),
+    once('release', 'release the resources'),
+  ],
   'process.migrate': [once('migrate', 'migrate the process')],
 };
 export const LIFECYCLE_OPERATIONS = Object.keys(PHASES) as OperationKind[];

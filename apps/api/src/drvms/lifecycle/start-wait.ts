@@ -1,5 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, joinMessages, type Localizable, msg, storageLostHint } from '@drvs/contracts';
+import {
+  DrvsError,
+  joinMessages,
+  type Localizable,
+  msg,
+  storageLostHint,
+  textsFields,
+} from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -125,7 +132,12 @@ export class StartWait {
           suspendedAt: null,
         });
       },
-      result: { drvm: name, drvmId: context.drvmId, nodes, ...(warnings.length > 0 && { warnings }) },
+      result: {
+        drvm: name,
+        drvmId: context.drvmId,
+        nodes,
+        ...(warnings.length > 0 && textsFields('warning', warnings)),
+      },
       loss: isResume && !reset && resumeLoss !== undefined ? programsLost(name, resumeLoss) : undefined,
       event: {
         kind: context.kind === 'drvm.create' ? 'drvm.created' : 'drvm.started',

@@ -1,4 +1,4 @@
-import { AgentMethods, capabilitiesOf, DvosKind } from '@drvs/contracts';
+import { AgentMethods, capabilitiesOf, DvosKind, textsFields } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
@@ -86,7 +86,7 @@ export class StopSteps {
         drvm: name,
         drvmId,
         ...(kind === 'drvm.create' && { nodes }),
-        ...(warnings.length > 0 && { warnings }),
+        ...(warnings.length > 0 && textsFields('warning', warnings)),
         ...(isSuspend && (context.outputOf('suspend', null) as object)),
       },
       event:

@@ -1,6 +1,6 @@
 /** The parts of a resize that concern guests. */
 
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, reviveMessages } from '@drvs/contracts';
 import type { ResizePlan } from '@drvs/policy';
 import type { ContainerParams } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -39,8 +39,8 @@ async function growRunning<M extends 'guest.growDisks' | 'guest.grow'>(
   drvm: SpecifiedDrvm,
   method: M,
   params: ContainerParams<M>,
-  warnings: { ifSuspended: string; ifFailed: (error: Error) => string },
-): Promise<string[]> {
+  warnings: { ifSuspended: string; ifFailed: (cause: Localizable) => Localizable },
+): Promise<Localizable[]> {
   if (vmSpecOf(drvm) === undefined) return [];
   if (drvm.suspendedAt !== null) return [warnings.ifSuspended];
   if (drvm.wantedState !== 'running') return [];
@@ -48,13 +48,17 @@ async function growRunning<M extends 'guest.growDisks' | 'guest.grow'>(
   return links
     .callContainer({ id, name: node.name }, drvm.id, method, params, { timeoutMs: GROW_TIMEOUT_MS })
     .then(
-      ({ result }) => result.warnings,
-      (error: Error) => [warnings.ifFailed(error)],
+      ({ result }) => reviveMessages(result.warnings, result.warningTexts),
+      (error: unknown) => [warnings.ifFailed(DrvsError.from(error).texts.message)],
     );
 }
 
 /** A disk cannot shrink again, so this comes after all that can fail. @returns warnings */
-export const growGuestDisks = (links: AgentLinks, drvm: SpecifiedDrvm, diskGiB: number): Promise<string[]> =>
+export const growGuestDisks = (
+  links: AgentLinks,
+  drvm: SpecifiedDrvm,
+  diskGiB: number,
+): Promise<Localizable[]> =>
   growRunning(
     links,
     drvm,
@@ -62,7 +66,7 @@ export const growGuestDisks = (links: AgentLinks, drvm: SpecifiedDrvm, diskGiB: 
     { diskGiB },
     {
       ifSuspended: 'the disks grow when the guests are next restarted, not when they resume',
-      ifFailed: (error) => `the disks grow when the guests are next restarted: ${error.message}`,
+      ifFailed: (cause) => msg`the disks grow when the guests are next restarted: ${cause}`,
     },
   );
 
@@ -71,7 +75,7 @@ export const growGuests = (
   links: AgentLinks,
   drvm: SpecifiedDrvm,
   slices: ContainerParams<'guest.grow'>['slices'],
-): Promise<string[]> =>
+): Promise<Localizable[]> =>
   growRunning(
     links,
     drvm,
@@ -79,7 +83,6 @@ export const growGuests = (
     { slices },
     {
       ifSuspended: 'new CPUs and memory reach the guests when they are next restarted, not when they resume',
-      ifFailed: (error) =>
-        `new CPUs and memory reach the guests when they are next restarted: ${error.message}`,
+      ifFailed: (cause) => msg`new CPUs and memory reach the guests when they are next restarted: ${cause}`,
     },
   );

@@ -1,4 +1,4 @@
-import type { OperationKind, ResourceAmounts } from '@drvs/contracts';
+import { type OperationKind, type ResourceAmounts, textsFields } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -125,7 +125,13 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
         await drvmRepository.revise(tx, drvmId);
       },
       loss,
-      result: { drvm: drvm.name, drvmId, ...total, nodes, ...(warnings.length > 0 && { warnings }) },
+      result: {
+        drvm: drvm.name,
+        drvmId,
+        ...total,
+        nodes,
+        ...(warnings.length > 0 && textsFields('warning', warnings)),
+      },
       event: {
         kind: 'drvm.resized',
         text: `${drvm.name} has ${total.cpu} vCPU, ${total.memoryMiB} MiB, ${total.diskGiB} GiB of disk and ${total.networkMbps} Mbit/s on ${nodes.join(', ')}`,

@@ -1,3 +1,4 @@
+import { type Localizable, msg } from '@drvs/contracts';
 import type { PlannedStep } from '../../operations/operation-plan.js';
 import type { ResizeChange } from './resize-work.js';
 
@@ -14,11 +15,12 @@ export interface ResizeStep extends PlannedStep<ResizeAction> {
 
 /** A DRVM has one change of a slice under way at a time: one after another, and at last all is made final. */
 export function resizeSteps(changes: readonly ResizeChange[]): ResizeStep[] {
-  const words = {
-    add: 'add a slice on',
-    resize: 'resize the slice on',
-    remove: 'remove the slice from',
-  } as const;
+  const nameOf = ({ kind, node }: ResizeChange): Localizable =>
+    ({
+      add: msg`add a slice on ${node}`,
+      resize: msg`resize the slice on ${node}`,
+      remove: msg`remove the slice from ${node}`,
+    })[kind];
   const last = { slice: null, position: changes.length, phase: changes.length };
   return [
     ...changes.map(
@@ -26,7 +28,7 @@ export function resizeSteps(changes: readonly ResizeChange[]): ResizeStep[] {
         position,
         phase: position,
         action: 'resize',
-        name: `${words[change.kind]} ${change.node}`,
+        name: nameOf(change),
         slice: null,
 
         change,

@@ -3,7 +3,9 @@ import {
   capabilitiesOf,
   type HomeView,
   type PersonalQuotaView,
+  reviveMessage,
   type SelfServiceView,
+  textFields,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -120,7 +122,21 @@ async function homeDrvms(
   const drvms = rows
     .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
     .map(
-      ({ id, name, tenant, dvos, state, suspendedAt, owner, onDemand, lease, request, detail, slices }) => ({
+      ({
+        id,
+        name,
+        tenant,
+        dvos,
+        state,
+        suspendedAt,
+        owner,
+        onDemand,
+        lease,
+        request,
+        detail,
+        detailText,
+        slices,
+      }) => ({
         id,
         name,
         tenant: tenant.name,
@@ -129,7 +145,7 @@ async function homeDrvms(
         suspended: state === 'stopped' && suspendedAt !== null,
         owner: owner?.name ?? null,
         onDemand,
-        detail,
+        ...textFields('detail', reviveMessage(detail, detailText)),
         access: access(id),
         memoryMiB: slices.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0),
         diskGiB: slices.reduce((sum, { diskGiB }) => sum + diskGiB, 0),

@@ -10,7 +10,7 @@ describe('the condition of a DRVM that should run', () => {
   });
 
   test('is degraded while some containers run, and says which do not', () => {
-    expect(drvmCondition('running', slices('running', 'failed', 'lost'))).toEqual({
+    expect(drvmCondition('running', slices('running', 'failed', 'lost'))).toMatchObject({
       state: 'degraded',
       detail: 'the container on node2 has failed; the container on node3 is on a node that is down',
     });
@@ -33,7 +33,7 @@ describe('the condition of a DRVM that should be stopped', () => {
   });
 
   test('is degraded while a container is still up', () => {
-    expect(drvmCondition('stopped', slices('running', 'stopped'))).toEqual({
+    expect(drvmCondition('stopped', slices('running', 'stopped'))).toMatchObject({
       state: 'degraded',
       detail: 'the container on node1 runs',
     });

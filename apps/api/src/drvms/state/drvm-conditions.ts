@@ -48,9 +48,9 @@ export class DrvmConditions {
       condition:
         (node.lastSeenAt ?? new Date(0)).getTime() < downSince ? 'lost' : (containerState as SliceCondition),
     }));
-    const { state, detail } = drvmCondition(drvm.wantedState, slices);
+    const { state, detail, detailText } = drvmCondition(drvm.wantedState, slices);
     if (state === drvm.state && detail === drvm.detail) return;
-    await drvmRepository.setState(tx, drvmId, { state, detail });
+    await drvmRepository.setState(tx, drvmId, { state, detail, detailText });
     if (state === drvm.state) return;
     const off = slices.filter(({ condition }) => condition !== 'running').map(({ node }) => node);
     await recordEvent(tx, {

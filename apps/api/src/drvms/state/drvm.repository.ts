@@ -1,4 +1,4 @@
-import { type DrvmView, usableDiskGiB } from '@drvs/contracts';
+import { type DrvmView, type Localizable, reviveMessage, textFields, usableDiskGiB } from '@drvs/contracts';
 import type pg from 'pg';
 import { sliceStateOf } from '../../cluster/slices/slice-state.js';
 import type { Drvm, DrvmState, DrvmWantedState, Node, Prisma, Slice, Tenant } from '../../gen/client.js';
@@ -28,6 +28,7 @@ export const DRVM_FIELDS = [
   'image',
   'state',
   'detail',
+  'detailText',
   'createdAt',
   'generation',
   'replicas',
@@ -42,6 +43,7 @@ export const INITIAL_COLUMNS = {
   generation: 1,
   homeEpoch: 0,
   replicaReport: null,
+  detailText: null,
 } as const;
 export const SLICE_FIELDS = [
   'drvmId',
@@ -79,7 +81,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     environment: environmentOf(row.request),
     accounts: (row.request as { accounts?: 'personal' | 'site' }).accounts,
     state: row.state,
-    detail: row.detail,
+    ...textFields('detail', reviveMessage(row.detail, row.detailText)),
     nodes: row.slices.map((slice) => ({
       node: slice.node.name,
       index: slice.index,
@@ -182,6 +184,7 @@ export const drvmRepository = {
       | 'wantedState'
       | 'state'
       | 'detail'
+      | 'detailText'
       | 'awaitsRestore'
       | 'request'
       | 'outbound'
@@ -224,6 +227,7 @@ export const drvmRepository = {
       state: DrvmState;
       wantedState?: DrvmWantedState;
       detail?: string;
+      detailText?: Localizable;
       isReleased?: boolean;
       suspendedAt?: null;
     },

@@ -1,4 +1,4 @@
-import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg, textFields } from '@drvs/contracts';
 import type { NodeRow } from '../../cluster/nodes/node-view.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -23,7 +23,7 @@ export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Pr
     const what = hasPrimary ? 'a slice' : 'its primary, with its servers and files,';
     await drvmRepository.revise(tx, drvmId, {
       ...(hasPrimary ? {} : { state: 'failed' as const }),
-      detail: `${what} was lost with the node ${node.name}`,
+      ...textFields('detail', msg`${what} was lost with the node ${node.name}`),
     });
     await recordEvent(tx, {
       kind: 'drvm.slice-lost',

@@ -1,4 +1,4 @@
-import type { EventWords, FailurePhase } from '@drvs/contracts';
+import { type EventWords, type FailurePhase, type Localizable, msg, textFields } from '@drvs/contracts';
 
 /**
  * What is done about a node that fell silent, written down once:
@@ -30,6 +30,7 @@ export interface FailureRecord {
   leftMs: number | null;
   attempts: number;
   reason: string;
+  reasonText?: Localizable;
   evidence: Evidence[];
   /** When it came back, newest last. */
   returnsMs: number[];
@@ -41,6 +42,7 @@ export interface Evidence {
   atMs: number;
   by: string;
   says: string;
+  saysText?: Localizable;
 }
 
 export interface FailureSight {
@@ -121,7 +123,7 @@ export function advance(
       if (!sight.isHeard && !sight.isExpectedAway && mode !== 'off')
         return suspect(record, node, sight, nowMs);
       if (record.phase === 'held-out' && sight.isHeard && record.leftMs === 0) {
-        return letIn(record, node, 'its cordon has expired', nowMs);
+        return letIn(record, node, msg`its cordon has expired`, nowMs);
       }
       return stay(record);
     case 'suspect':
@@ -140,10 +142,10 @@ export function advance(
 }
 
 function suspect(record: FailureRecord, node: string, sight: FailureSight, nowMs: number): FailureStep {
-  const reason = `no heartbeat for ${Math.round(sight.silentMs / 1_000)} s`;
+  const reason = msg`no heartbeat for ${Math.round(sight.silentMs / 1_000)} s`;
   const after = enter({ ...record, evidence: [] }, 'suspect', reason, nowMs, SUSPECT_MS);
   return {
-    record: prove(after, { atMs: nowMs, by: 'heartbeat', says: reason }),
+    record: prove(after, { atMs: nowMs, by: 'heartbeat', ...textFields('says', reason) }),
     actions: ['ask-witnesses'],
     event: {
       kind: 'node.suspect',
@@ -184,18 +186,18 @@ function advanceSuspect(
     return record.leftMs === 0 ? { ...stay(record), actions: ['ask-witnesses'] } : stay(record);
   return waits(
     record,
-    verdict.is === 'lost' ? 'it is given a moment to come back' : verdict.reason,
+    verdict.is === 'lost' ? msg`it is given a moment to come back` : verdict.reason,
     node,
     nowMs,
   );
 }
 
 /** Still suspect, and the witnesses are asked again later. Only what is new is reported. */
-function waits(record: FailureRecord, reason: string, node: string, nowMs: number): FailureStep {
-  const isNew = record.reason !== reason;
+function waits(record: FailureRecord, reason: Localizable, node: string, nowMs: number): FailureStep {
+  const isNew = record.reason !== String(reason);
   const leftMs = record.leftMs === 0 ? ASK_AGAIN_MS : record.leftMs;
   return {
-    record: { ...record, reason, leftMs, lookedAtMs: nowMs },
+    record: { ...record, ...textFields('reason', reason), leftMs, lookedAtMs: nowMs },
     actions: record.leftMs === 0 ? ['ask-witnesses'] : [],
     event: isNew ? { kind: 'node.suspect', text: `${node} is still only suspected: ${reason}` } : null,
   };
@@ -220,10 +222,10 @@ function advanceConfirmed(
       },
     };
   }
-  const reason = `nothing can prove that it is off: confirm it with drvs node fence ${node} --confirmed`;
-  if (record.reason === reason) return stay(record);
+  const reason = msg`nothing can prove that it is off: confirm it with drvs node fence ${node} --confirmed`;
+  if (record.reason === String(reason)) return stay(record);
   return {
-    record: { ...record, reason },
+    record: { ...record, ...textFields('reason', reason) },
     actions: [],
     event: { kind: 'node.fence-needed', text: `${node} is lost, and ${reason}` },
   };
@@ -242,7 +244,7 @@ function advanceFencing(
   if (record.attempts >= FENCE_TRIES) {
     return {
       record: {
-        ...enter(record, 'confirmed', `its power could not be cut: ${says}`, nowMs, null),
+        ...enter(record, 'confirmed', msg`its power could not be cut: ${says}`, nowMs, null),
         attempts: FENCE_TRIES,
       },
       actions: [],
@@ -259,7 +261,7 @@ function advanceFencing(
   };
 }
 
-export function fencedBy(record: FailureRecord, node: string, says: string, nowMs: number): FailureStep {
+export function fencedBy(record: FailureRecord, node: string, says: Localizable, nowMs: number): FailureStep {
   return {
     record: enter(record, 'fenced', says, nowMs, null),
     actions: ['close'],
@@ -280,9 +282,9 @@ export function fenceAsked(
     by,
     says: isConfirmed ? 'confirmed that it is off' : 'asked to cut its power',
   });
-  if (isConfirmed) return fencedBy(asked, node, `${by} confirmed that it is off`, nowMs);
+  if (isConfirmed) return fencedBy(asked, node, msg`${by} confirmed that it is off`, nowMs);
   return {
-    record: { ...enter(asked, 'fencing', `requested by ${by}`, nowMs, FENCE_MS), attempts: 1 },
+    record: { ...enter(asked, 'fencing', msg`requested by ${by}`, nowMs, FENCE_MS), attempts: 1 },
     actions: ['fence'],
     event: { kind: 'node.fencing', text: `${by} asked to cut the power of ${node}` },
   };
@@ -353,7 +355,7 @@ function comesBack(record: FailureRecord, node: string, nowMs: number): FailureS
   const heldForMs = Math.min(MAX_HELD_MS, record.heldForMs === null ? HELD_FIRST_MS : 2 * record.heldForMs);
   const why = wasLost
     ? 'it came back after it was fenced'
-    : `it came back ${returnsMs.length} times within an hour`;
+    : msg`it came back ${returnsMs.length} times within an hour`;
   return {
     record: { ...enter(record, 'held-out', why, nowMs, heldForMs), returnsMs, heldForMs },
     actions: ['close'],
@@ -365,7 +367,7 @@ function comesBack(record: FailureRecord, node: string, nowMs: number): FailureS
 }
 
 /** Lets a node in that was held out; its past is forgotten only when an operator says so. */
-export function letIn(record: FailureRecord, node: string, why: string, nowMs: number): FailureStep {
+export function letIn(record: FailureRecord, node: string, why: Localizable, nowMs: number): FailureStep {
   return {
     record: { ...enter(record, 'well', why, nowMs, null), evidence: [] },
     actions: ['open'],
@@ -375,7 +377,7 @@ export function letIn(record: FailureRecord, node: string, why: string, nowMs: n
 
 /** By an operator: what it did before counts no more. */
 export function releasedBy(record: FailureRecord, node: string, by: string, nowMs: number): FailureStep {
-  const step = letIn(record, node, `released by ${by}`, nowMs);
+  const step = letIn(record, node, msg`released by ${by}`, nowMs);
   return { ...step, record: { ...step.record, returnsMs: [], heldForMs: null } };
 }
 
@@ -384,11 +386,19 @@ const stay = (record: FailureRecord): FailureStep => ({ record, actions: [], eve
 function enter(
   record: FailureRecord,
   phase: FailurePhase,
-  reason: string,
+  reason: Localizable,
   nowMs: number,
   leftMs: number | null,
 ): FailureRecord {
-  return { ...record, phase, sinceMs: nowMs, lookedAtMs: nowMs, leftMs, attempts: 0, reason };
+  return {
+    ...record,
+    phase,
+    sinceMs: nowMs,
+    lookedAtMs: nowMs,
+    leftMs,
+    attempts: 0,
+    ...textFields('reason', reason),
+  };
 }
 
 const prove = (record: FailureRecord, evidence: Evidence): FailureRecord => ({
@@ -398,7 +408,7 @@ const prove = (record: FailureRecord, evidence: Evidence): FailureRecord => ({
 
 export interface Verdict {
   is: 'alive' | 'lost' | 'unclear';
-  reason: string;
+  reason: Localizable;
   says: { by: string; says: string }[];
 }
 
@@ -420,15 +430,19 @@ export function judge(testimonies: readonly Testimony[]): Verdict {
   const alive = testimonies.filter(({ marks }) => marks?.some(({ met }) => met === 'connected'));
   if (alive.length > 0) {
     const by = alive.map(({ witness }) => witness).join(', ');
-    return { is: 'alive', reason: `${by} reached it: it lives, and only its agent is not connected`, says };
+    return {
+      is: 'alive',
+      reason: msg`${by} reached it: it lives, and only its agent is not connected`,
+      says,
+    };
   }
   const nobody = testimonies.filter(({ marks }) => marks !== null && marks.length > 0).length;
   const asked = testimonies.length;
   if (asked > 0 && nobody * 2 > asked) {
-    return { is: 'lost', reason: `${nobody} of ${asked} other nodes could not connect to it`, says };
+    return { is: 'lost', reason: msg`${nobody} of ${asked} other nodes could not connect to it`, says };
   }
   const why =
-    asked === 0 ? 'there is no other node to ask' : `only ${nobody} of ${asked} other nodes could look`;
+    asked === 0 ? 'there is no other node to ask' : msg`only ${nobody} of ${asked} other nodes could look`;
   return { is: 'unclear', reason: why, says };
 }
 

@@ -1,3 +1,4 @@
+import { type Localizable, msg } from '@drvs/contracts';
 import type { PlannedStep } from '../../operations/operation-plan.js';
 import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
 
@@ -38,7 +39,7 @@ export function maintenanceSteps({
   let phase = 0;
   const add = (
     action: MaintenanceAction,
-    name: string,
+    name: Localizable,
     about: readonly MaintainedNode[],
     drvmId?: string,
   ): void => {
@@ -46,15 +47,19 @@ export function maintenanceSteps({
       action === 'maintain-drain' && drainWithinSeconds ? drainWithinSeconds * 1_000 : undefined;
     steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about, drvmId, waitsMs });
   };
-  const oneByOne = (action: MaintenanceAction, verb: string, group: readonly MaintainedNode[]): void => {
+  const oneByOne = (
+    action: MaintenanceAction,
+    nameOf: (node: string) => Localizable,
+    group: readonly MaintainedNode[],
+  ): void => {
     for (const node of group) {
-      add(action, `${verb} ${node.name}`, [node]);
+      add(action, nameOf(node.name), [node]);
       phase++;
     }
   };
   const sideBySide = (
     action: MaintenanceAction,
-    nameOf: (node: string) => string,
+    nameOf: (node: string) => Localizable,
     group: readonly MaintainedNode[],
   ): void => {
     for (const node of group) add(action, nameOf(node.name), [node]);
@@ -62,20 +67,21 @@ export function maintenanceSteps({
   };
   for (let first = 0; first < nodes.length; first += atOnce) {
     const group = nodes.slice(first, first + atOnce);
-    add('maintain-close', `cordon ${group.map(({ name }) => name).join(', ')}`, group);
+    add('maintain-close', msg`cordon ${group.map(({ name }) => name).join(', ')}`, group);
     phase++;
-    oneByOne('maintain-drain', 'drain', group);
+    oneByOne('maintain-drain', (node) => msg`drain ${node}`, group);
     if (staysDrained) continue;
-    if (upgrade) sideBySide('maintain-work', (node) => `wait until ${node} runs ${upgrade.version}`, group);
+    if (upgrade)
+      sideBySide('maintain-work', (node) => msg`wait until ${node} runs ${upgrade.version}`, group);
     else if (work.kind === 'wait')
-      sideBySide('maintain-work', (node) => `wait until the work on ${node} is done`, group);
+      sideBySide('maintain-work', (node) => msg`wait until the work on ${node} is done`, group);
     if (work.kind === 'power-cycle')
-      sideBySide('maintain-work', (node) => `switch ${node} off and on again`, group);
-    oneByOne('maintain-restore', 'restore', group);
-    sideBySide('maintain-check', (node) => `wait until ${node} is healthy`, group);
+      sideBySide('maintain-work', (node) => msg`switch ${node} off and on again`, group);
+    oneByOne('maintain-restore', (node) => msg`restore ${node}`, group);
+    sideBySide('maintain-check', (node) => msg`wait until ${node} is healthy`, group);
   }
   for (const { id, name } of upgrade?.restarts ?? []) {
-    add('maintain-restart', `restart ${name}`, [], id);
+    add('maintain-restart', msg`restart ${name}`, [], id);
     phase++;
   }
   add('maintain-conclude', 'summarize the results', []);

@@ -1,4 +1,4 @@
-import type { ClusterPlanStep } from '@drvs/contracts';
+import { type ClusterPlanStep, type Localizable, msg } from '@drvs/contracts';
 import type { PlannedStep } from '../../operations/operation-plan.js';
 import { type WorkStep, workStepOf } from './parking-steps.js';
 
@@ -31,36 +31,43 @@ export function planSteps(work: readonly ClusterPlanStep[]): ApplyStep[] {
   return [...steps, { ...conclusion, action: 'conclude', name: 'summarize the results' }];
 }
 
-function namedStep(work: WorkStep): { action: PlanAction; name: string } {
+function namedStep(work: WorkStep): { action: PlanAction; name: Localizable } {
   switch (work.action) {
     case 'cordon':
-      return { action: 'cordon', name: `cordon ${work.node}` };
+      return { action: 'cordon', name: msg`cordon ${work.node}` };
     case 'uncordon':
-      return { action: 'open', name: `uncordon ${work.node}` };
+      return { action: 'open', name: msg`uncordon ${work.node}` };
     case 'remove-node':
-      return { action: 'remove-node', name: `remove ${work.node} permanently` };
+      return { action: 'remove-node', name: msg`remove ${work.node} permanently` };
     case 'power-off':
-      return { action: 'switch', name: `switch ${work.node} off` };
+      return { action: 'switch', name: msg`switch ${work.node} off` };
     case 'power-on':
-      return { action: 'switch', name: `switch ${work.node} on` };
+      return { action: 'switch', name: msg`switch ${work.node} on` };
     case 'migrate-process': {
       const { drvm, pid, from, to } = work;
-      return { action: 'move', name: `move process ${pid} of ${drvm} from ${from} to ${to}` };
+      return { action: 'move', name: msg`move process ${pid} of ${drvm} from ${from} to ${to}` };
     }
     case 'move-slice': {
       const { drvm, from, to, isPart } = work;
-      const what = isPart ? 'a part of the slice' : 'the slice';
-      return { action: 'move-slice', name: `move ${what} of ${drvm} from ${from} to ${to}` };
+      const name = isPart
+        ? msg`move a part of the slice of ${drvm} from ${from} to ${to}`
+        : msg`move the slice of ${drvm} from ${from} to ${to}`;
+      return { action: 'move-slice', name };
     }
     case 'rebuild-slice': {
       const { drvm, from, to } = work;
-      return { action: 'move-slice', name: `rebuild the slice of ${drvm} from ${from} on ${to}` };
+      return { action: 'move-slice', name: msg`rebuild the slice of ${drvm} from ${from} on ${to}` };
     }
     case 'parking': {
-      const verb = work.parking === 'unpark' ? 'unpark' : 'park';
-      return { action: 'park', name: `${verb} the slice of ${work.drvm} on ${work.node}` };
+      return {
+        action: 'park',
+        name:
+          work.parking === 'unpark'
+            ? msg`unpark the slice of ${work.drvm} on ${work.node}`
+            : msg`park the slice of ${work.drvm} on ${work.node}`,
+      };
     }
     case 'resize-slice':
-      return { action: 'change-slice', name: `change the limits of ${work.drvm} on ${work.node}` };
+      return { action: 'change-slice', name: msg`change the limits of ${work.drvm} on ${work.node}` };
   }
 }

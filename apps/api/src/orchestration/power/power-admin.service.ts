@@ -230,6 +230,7 @@ function viewOf(
     attempts: record?.attempts ?? 0,
     failures: record?.failures ?? 0,
     reason: record?.reason ?? '',
+    reasonText: record?.reasonText,
     driver: isLocal ? 'local' : ((row?.driver ?? 'none') as PowerDriverName),
     settings: (row?.settings ?? {}) as Record<string, unknown>,
     hasSecret: row?.secret != null,

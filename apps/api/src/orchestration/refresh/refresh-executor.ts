@@ -42,14 +42,14 @@ export class RefreshExecutor implements StepExecutor<RefreshStep> {
     const steps = [
       ...nodes.map(
         (node) =>
-          ({ phase: 0, action: 'programs', name: `refresh the programs on ${node.name}`, node }) as const,
+          ({ phase: 0, action: 'programs', name: msg`refresh the programs on ${node.name}`, node }) as const,
       ),
       ...builders.map(
         (node) =>
           ({
             phase: 1,
             action: 'image',
-            name: `rebuild the default guest image on ${node.name}`,
+            name: msg`rebuild the default guest image on ${node.name}`,
             node,
           }) as const,
       ),

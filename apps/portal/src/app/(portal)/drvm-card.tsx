@@ -7,6 +7,7 @@ import { useMutation } from 'urql';
 import type { HomeQuery as QueryData } from '@/gen/graphql';
 import { StartDrvmMutation, StopDrvmMutation } from '@/graphql/drvm';
 import { SshQuery } from '@/graphql/interactive';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
@@ -18,7 +19,6 @@ import { SshCommand } from '@/parts/ssh-command';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { useWords } from '@/parts/use-words';
 import { allows } from '@/session/drvm-access';
 import { APPLICATION_TITLES, ApplicationButton, applicationHref } from '../../parts/application-button';
 import { Waking } from '../../parts/start-progress';
@@ -32,7 +32,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
   const t = useTranslations('home');
   const format = useFormatter();
   const { amount, bytes } = useAmounts();
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const kind = useDvosKind(drvm.dvos);
   const sshPort = usePolledQuery({ query: SshQuery, pause: !kind?.logins }).data?.sshServer.port;
   const [started, start] = useMutation(StartDrvmMutation);
@@ -87,7 +87,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
           </Text>
           {drvm.detail && (state === 'degraded' || state === 'failed') && (
             <Text size="sm" fw={600}>
-              {phrase(drvm.detail)}
+              {translate(drvm.detailText ?? drvm.detail)}
             </Text>
           )}
           {typeof drvm.usedDiskMiB === 'number' && (

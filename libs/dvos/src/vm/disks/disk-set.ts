@@ -1,4 +1,4 @@
-import { guestName } from '@drvs/contracts';
+import { guestName, type Localizable, msg } from '@drvs/contracts';
 import type { Qmp } from '../qemu/qmp.js';
 
 /** Runs a shell script in a jail. @returns its output */
@@ -46,5 +46,5 @@ finish_restore() {
 }
 `;
 
-export const notFrozen = (guest: string, copy: string): string =>
-  `the file systems of ${guest} could not be frozen, so ${copy} is as after a power cut`;
+export const notFrozen = (guest: string, copy: Localizable): Localizable =>
+  msg`the file systems of ${guest} could not be frozen, so ${copy} is as after a power cut`;

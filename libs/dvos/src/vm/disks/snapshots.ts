@@ -1,6 +1,6 @@
 /** Snapshots of the guests' disks. They are inside the qcow2 files, and each has a copy of the UEFI flash beside them. */
 
-import { DrvsError, guestName, msg } from '@drvs/contracts';
+import { DrvsError, guestName, type Localizable, msg, textsFields } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { DISK_FUNCTIONS, diskNames, type GuestDisk, guestStem } from './disk-set.js';
 
@@ -38,7 +38,7 @@ export interface SnapshotDeps {
   readonly disks: readonly GuestDisk[];
   isOverLimit(): Promise<boolean>;
   /** @returns warnings */
-  whileFrozen(work: () => Promise<void>): Promise<string[]>;
+  whileFrozen(work: () => Promise<void>): Promise<Localizable[]>;
   powerOff(): Promise<void>;
 }
 
@@ -118,7 +118,7 @@ export const neverBooted = (number: number): DrvsError =>
 export async function changeSnapshot(
   deps: SnapshotDeps,
   request: Params<'guest.snapshot'>,
-): Promise<{ warnings?: string[] }> {
+): Promise<{ warnings?: string[]; warningTexts?: Localizable[] }> {
   const { name, action } = request;
   const disks = await Promise.all(deps.disks.map(listed));
   const holders = disks.filter((disk) => snapshotsOf(disk).includes(name));
@@ -143,7 +143,7 @@ export async function changeSnapshot(
     const warnings = await deps.whileFrozen(async () => {
       for (const disk of disks) await create(disk, name);
     });
-    return warnings.length > 0 ? { warnings } : {};
+    return warnings.length > 0 ? textsFields('warning', warnings) : {};
   }
   if (action === 'restore') {
     const lacking = disks.find((disk) => !holders.includes(disk));

@@ -7,10 +7,12 @@ import {
   DrvsError,
   guestName,
   hostUidOf,
+  msg,
   PoolDiskMethods,
   PoolDisksOwner,
   type RpcContext,
   TASK_UID,
+  textsFields,
 } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
@@ -152,5 +154,8 @@ async function copyStopped(
   const record = records[disk.number - 1] ?? { number: disk.number };
   await copyFiles(disk, folder, Math.max(1, diskSizesOf(record).length));
   const { saved, hasAgent } = record;
-  return { warnings: saved ? [notFrozen(guestName(disk.number), 'the copy')] : [], hasAgent };
+  return {
+    ...textsFields('warning', saved ? [notFrozen(guestName(disk.number), msg`the copy`)] : []),
+    hasAgent,
+  };
 }

@@ -1,7 +1,7 @@
 /** A backup is a copy of each disk at one instant, with the image under it and its snapshots. The copies wait in the pool until they are read. */
 
 import { join } from 'node:path';
-import { hostUidOf, TASK_UID, withBody } from '@drvs/contracts';
+import { hostUidOf, type Localizable, msg, TASK_UID, textsFields, withBody } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { ArchiveMethods } from '../../driver/methods.js';
@@ -22,7 +22,7 @@ interface Export {
   session: string;
   sequence: number;
   /** With the warnings. */
-  copied: Promise<string[]>;
+  copied: Promise<Localizable[]>;
   tree: HomeExport;
   idle: NodeJS.Timeout;
 }
@@ -50,7 +50,10 @@ export class GuestBackups {
           current.sequence = -1;
           const { pieces, body } = await current.tree.next();
           current.sequence = sequence + 1;
-          return withBody({ pieces, warnings: pieces.length === 0 ? await current.copied : undefined }, body);
+          return withBody(
+            { pieces, ...(pieces.length === 0 && textsFields('warning', await current.copied)) },
+            body,
+          );
         }),
       'archive.endExport': async ({ session }) => {
         if (this.#export?.session === session) await this.#end();
@@ -81,9 +84,9 @@ export class GuestBackups {
   }
 
   /** @returns warnings */
-  async #copy(folder: string): Promise<string[]> {
+  async #copy(folder: string): Promise<Localizable[]> {
     const { guests } = this;
-    const warnings = await copyDisks(guests, guests.all, folder, 'its backup');
+    const warnings = await copyDisks(guests, guests.all, folder, msg`its backup`);
     for (const guest of guests.all) await copySnapshots(diskOf(guests, guest), folder);
     return warnings;
   }

@@ -1,6 +1,6 @@
 /** Copies the disks of guests at one instant, with the image under them, while the guests run. */
 
-import { type DiskCopy, DrvsError } from '@drvs/contracts';
+import { type DiskCopy, DrvsError, type Localizable, msg, textsFields } from '@drvs/contracts';
 import { restarted } from '../../supervisor/files/home-archives.js';
 import { copyFiles } from '../disks/copies.js';
 import { diskNames } from '../disks/disk-set.js';
@@ -77,8 +77,8 @@ export function copyDisks(
   guests: Guests,
   some: readonly Guest[],
   folder: string,
-  purpose: string,
-): Promise<string[]> {
+  purpose: Localizable,
+): Promise<Localizable[]> {
   return guests.copying.run(async () => {
     let all: Jobs[] = [];
     const unfrozen = await guests.change(async () => {
@@ -104,7 +104,10 @@ export async function copyForExport(
   if (guest.record.diskBytes === undefined) throw neverBooted(guest.record.number);
   for (let attempt = 1; ; attempt++) {
     try {
-      return { warnings: await copyDisks(guests, [guest], folder, 'the copy'), hasAgent: guest.hasAgent };
+      return {
+        ...textsFields('warning', await copyDisks(guests, [guest], folder, msg`the copy`)),
+        hasAgent: guest.hasAgent,
+      };
     } catch (error) {
       guests.deps.signal.throwIfAborted();
       if (attempt === MAX_ATTEMPTS || DrvsError.from(error).message !== restarted('backup').message)

@@ -1,7 +1,7 @@
 /** The guests' disks: their creation and growth, and what backups and snapshots share. */
 
 import { randomBytes } from 'node:crypto';
-import { hardwareOf } from '@drvs/contracts';
+import { hardwareOf, type Localizable, msg } from '@drvs/contracts';
 import { diskNames, type GuestDisk, guestStem, notFrozen, type RunScript } from '../disks/disk-set.js';
 import { PREPARE_DISK } from '../disks/prepare.js';
 import { diskFileNode, diskLinkNode, seedPath } from '../qemu/command-line.js';
@@ -78,7 +78,7 @@ export async function prepareDisk(
 }
 
 /** New space goes to a guest's first disk. @returns a warning for each guest whose disk or root file system has not grown */
-export async function growDisks(guests: Guests, totalGiB: number): Promise<string[]> {
+export async function growDisks(guests: Guests, totalGiB: number): Promise<Localizable[]> {
   const totalBytes = sizesOf(guests, totalGiB).wantedBytes;
   const grown: Guest[] = [];
   await guests.change(async () => {
@@ -102,7 +102,7 @@ export async function growDisks(guests: Guests, totalGiB: number): Promise<strin
   return grown
     .filter((_, nth) => outcomes[nth]!.status === 'rejected')
     .map(
-      ({ name }) => `the disk of ${name} has grown; extend its partition and file system inside the guest`,
+      ({ name }) => msg`the disk of ${name} has grown; extend its partition and file system inside the guest`,
     );
 }
 
@@ -147,10 +147,10 @@ export async function whileFrozen(guests: readonly Guest[], work: () => Promise<
 }
 
 /** Records an event for each guest. @param copy names the snapshot or backup. @returns the warnings */
-export function warnNotFrozen(guests: Guests, unfrozen: readonly Guest[], copy: string): string[] {
+export function warnNotFrozen(guests: Guests, unfrozen: readonly Guest[], copy: Localizable): Localizable[] {
   return unfrozen.map(({ name }) => {
     const text = notFrozen(name, copy);
-    guests.emit('guest.not-frozen', text, null, { guest: name });
+    guests.emit('guest.not-frozen', String(text), null, { guest: name });
     return text;
   });
 }

@@ -1,6 +1,6 @@
 /** Gives running guests the CPUs and the memory that a resize has added to their slices. */
 
-import { DrvsError, guestCpus, guestMemoryMiB, vmRoomMiB } from '@drvs/contracts';
+import { DrvsError, guestCpus, guestMemoryMiB, type Localizable, msg, vmRoomMiB } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { addCpus, DIMM_STEP_MIB, dimmParts, MEMORY_SLOTS, readGrowth } from '../qemu/hotplug.js';
 import { partsOf } from '../record.js';
@@ -24,16 +24,16 @@ for _ in $(seq 15); do
 done; exit 1`;
 
 /** @returns warnings about what reaches a guest only at its next boot */
-export async function growGuests(guests: Guests, slices: readonly SliceSize[]): Promise<string[]> {
-  const warnings: string[] = [];
-  const checks: (() => Promise<string[]>)[] = [];
+export async function growGuests(guests: Guests, slices: readonly SliceSize[]): Promise<Localizable[]> {
+  const warnings: Localizable[] = [];
+  const checks: (() => Promise<Localizable[]>)[] = [];
   await guests.change(async () => {
     for (const [guest, wanted] of guests.running.map(
       (each) => [each, shareOf(guests, each, slices)] as const,
     )) {
       const before = { ...guest.instance };
       const limits = await grow(guests, guest, wanted).catch((error: unknown) => [
-        `${guest.name} grows at its next restart: ${DrvsError.from(error).message}`,
+        msg`${guest.name} grows at its next restart: ${DrvsError.from(error).texts.message}`,
       ]);
       warnings.push(...limits);
       const { cpus, memoryMiB } = guest.instance;
@@ -47,7 +47,7 @@ export async function growGuests(guests: Guests, slices: readonly SliceSize[]): 
   );
   if (unused.length > 0 && guests.running.length > 0)
     warnings.push(
-      `the free memory on ${unused.map(({ node }) => node).join(', ')} reaches the guests at their next restart`,
+      msg`the free memory on ${unused.map(({ node }) => node).join(', ')} reaches the guests at their next restart`,
     );
   return [...warnings, ...(await Promise.all(checks.map((check) => check()))).flat()];
 }
@@ -81,7 +81,7 @@ function shareOf(guests: Guests, { instance }: Guest, slices: readonly SliceSize
 }
 
 /** @returns a warning for each limit that it has met */
-async function grow(guests: Guests, guest: Guest, wanted: Wanted): Promise<string[]> {
+async function grow(guests: Guests, guest: Guest, wanted: Wanted): Promise<Localizable[]> {
   const { instance, qmp, name } = guest;
   await readGrowth(qmp, instance);
   const { maxCpus = instance.cpus, maxMemoryMiB = 0, dimms = [] } = instance.growth ?? {};
@@ -98,9 +98,11 @@ async function grow(guests: Guests, guest: Guest, wanted: Wanted): Promise<strin
     await guests.store();
   }
   return [
-    ...(instance.cpus < wanted.cpus ? [`${name} can have ${instance.cpus} CPUs until it is restarted`] : []),
+    ...(instance.cpus < wanted.cpus
+      ? [msg`${name} can have ${instance.cpus} CPUs until it is restarted`]
+      : []),
     ...(sizeMiB < wantedMiB
-      ? [`${name} can have ${instance.memoryMiB} MiB of its own until it is restarted`]
+      ? [msg`${name} can have ${instance.memoryMiB} MiB of its own until it is restarted`]
       : []),
   ];
 }
@@ -126,13 +128,13 @@ async function addMemory(
   await qmp.call('device_add', device);
 }
 
-async function takeOnline({ agent, name }: Guest, cpus: number, memoryMiB: number): Promise<string[]> {
+async function takeOnline({ agent, name }: Guest, cpus: number, memoryMiB: number): Promise<Localizable[]> {
   if (!agent.isUp)
     return [
-      `${name} has grown, and has no agent to check that it uses the new CPUs and memory; if it does not, restart it`,
+      msg`${name} has grown, and has no agent to check that it uses the new CPUs and memory; if it does not, restart it`,
     ];
   return agent.runScript(onlineScript(cpus, memoryMiB)).then(
     () => [],
-    () => [`the kernel of ${name} ignores new CPUs or memory; restart it with \`drvs guest restart\``],
+    () => [msg`the kernel of ${name} ignores new CPUs or memory; restart it with \`drvs guest restart\``],
   );
 }

@@ -1,7 +1,7 @@
 /** One guest as the primary knows it: its record, and the connections to its QEMU. */
 
 import type { Duplex } from 'node:stream';
-import { DrvsError, type GuestRow, guestName, msg } from '@drvs/contracts';
+import { DrvsError, type GuestRow, guestName, type Localizable, msg } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { type EndReason } from '../../processes/ending.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -51,7 +51,7 @@ export class Guest {
   moving: string | null = null;
   shutdown: Shutdown | null = null;
   /** Says that the last shutdown ended in a power cut. */
-  warning: string | undefined;
+  warning: Localizable | undefined;
   /** It has user data, and nothing that reads them. */
   lacksCloudInit = false;
   pagingBytesPerSecond = 0;

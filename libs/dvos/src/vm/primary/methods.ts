@@ -1,6 +1,13 @@
 /** The requests that a `vm` DRVM serves in its own way, but for those about files. */
 
-import { type ConsoleRow, DrvsError, guestName, MAX_GUESTS, type OpenConsole } from '@drvs/contracts';
+import {
+  type ConsoleRow,
+  DrvsError,
+  guestName,
+  MAX_GUESTS,
+  type OpenConsole,
+  textsFields,
+} from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { suspendWithin } from '../../driver/suspension.js';
@@ -152,7 +159,7 @@ function diskMethods(guests: Guests): Partial<OptionalMethods['guests']> {
   return {
     'guest.listSnapshots': () => listSnapshots(guests.all.map((guest) => diskOf(guests, guest))),
     'guest.snapshot': (params) => guests.change(() => changeGuestSnapshot(guests, params)),
-    'guest.growDisks': async ({ diskGiB }) => ({ warnings: await growDisks(guests, diskGiB) }),
+    'guest.growDisks': async ({ diskGiB }) => textsFields('warning', await growDisks(guests, diskGiB)),
     'guest.copyDisk': ({ guest, copy }) =>
       copies.advance(
         copy,

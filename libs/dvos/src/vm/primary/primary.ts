@@ -7,12 +7,14 @@ import {
   DrvsError,
   guestName,
   hasTag,
+  type Localizable,
   msg,
   type OpenConsole,
   type ProcessRow,
   policyOf,
   requireFeature,
   taskAddress,
+  textsFields,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
@@ -205,11 +207,13 @@ export class VmPrimary implements Primary {
     await this.system.stop(0, isAlone || isSuspended(guests));
   }
 
-  async #grow({ slices }: Params<'guest.grow'>): Promise<{ warnings: string[] }> {
+  async #grow({
+    slices,
+  }: Params<'guest.grow'>): Promise<{ warnings: string[]; warningTexts?: Localizable[] }> {
     const warnings = await growGuests(this.guests, slices);
     // A new task takes its number of threads and its heap size from the last measurement.
     await Promise.all(this.guests.all.map((guest) => this.#measure(guest)));
-    return { warnings };
+    return textsFields('warning', warnings);
   }
 
   async #watchTasks(guest: Guest): Promise<void> {

@@ -1,6 +1,13 @@
 /** Guests and their remote memory as users and planners see them. */
 
-import { type GuestRow, type ProcessRow, taskAddress, textFields } from '@drvs/contracts';
+import {
+  type GuestRow,
+  type Localizable,
+  msg,
+  type ProcessRow,
+  taskAddress,
+  textFields,
+} from '@drvs/contracts';
 import { diskSizesOf, type InstancePart, partsOf } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
@@ -57,12 +64,21 @@ export function troubleOf({ state, problem, record }: Guest): string {
   return record.instance?.shares.some(isExposed) ? 'some of its remote memory is on one node only' : '';
 }
 
-function unusedSetting({ name, record, hasAgent, hasBooted, lacksCloudInit }: Guest): string | undefined {
+const warningFields = (text: Localizable | undefined) =>
+  text === undefined ? {} : textFields('warning', text);
+
+function unusedSetting({
+  name,
+  record,
+  hasAgent,
+  hasBooted,
+  lacksCloudInit,
+}: Guest): Localizable | undefined {
   const isWithoutAgent = hasBooted && !hasAgent;
   if (record.instance?.hardware?.hasUserData && (lacksCloudInit || isWithoutAgent))
-    return `${name} has no cloud-init, so its user data was not applied`;
+    return msg`${name} has no cloud-init, so its user data was not applied`;
   if (record.instance?.shares.length && isWithoutAgent)
-    return `${name} has no agent, so it uses its remote memory only if you run mkswap and swapon on the disks drvs-memory-N at each boot`;
+    return msg`${name} has no agent, so it uses its remote memory only if you run mkswap and swapon on the disks drvs-memory-N at each boot`;
   return undefined;
 }
 
@@ -82,7 +98,7 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
     pagingBytesPerSecond: instance ? guest.pagingBytesPerSecond : 0,
     diskGiB: Number((diskBytes / 2 ** 30).toFixed(2)),
     hasAgent: guest.hasAgent,
-    warning: guest.warning ?? unusedSetting(guest),
+    ...warningFields(guest.warning ?? unusedSetting(guest)),
   };
 }
 

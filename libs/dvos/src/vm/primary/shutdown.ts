@@ -3,7 +3,13 @@
  * guest in the background, and the periodic check ends its QEMU when the guest is off or its time is over.
  */
 
-import { type GuestAction, guestStopMs, shutdownSecondsOf } from '@drvs/contracts';
+import {
+  type GuestAction,
+  guestStopMs,
+  type PowerCutCause,
+  powerCutWarning,
+  shutdownSecondsOf,
+} from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { type EndReason } from '../../processes/ending.js';
@@ -20,8 +26,6 @@ const STATUS_MS = 3_000;
 /** Clients and proxies wait a minute for a response. A slower restart continues after the response. */
 const RESTART_RESPONSE_MS = 45_000;
 const POLL_MS = 50;
-
-type PowerCutCause = 'timeout' | 'forced' | 'failure';
 
 export const restartReason = ({ name }: Guest): string => `${name} was restarted`;
 
@@ -60,14 +64,14 @@ export async function endShutdown(
   const seconds = guest.shutdown?.seconds;
   const status = await within(STATUS_MS, guest.qmp.status().catch(logFailure(`checking ${guest.name}`)));
   if (status === 'shutdown') return powerOff(guests, guest, reason);
-  const why = {
-    timeout: `because it did not shut down within ${seconds} s (see \`drvs guest set --shutdown-timeout\`)`,
-    forced: 'on request',
-    failure: 'by a failure',
-  }[cause];
-  guest.warning = `the power of ${guest.name} was cut ${why}; data that it had not written to its disk is lost`;
+  const warning = powerCutWarning(guest.name, cause, seconds);
+  guest.warning = warning;
   await powerOff(guests, guest, reason);
-  guests.emit('guest.power-cut', guest.warning, null, { guest: guest.name, cause });
+  guests.emit('guest.power-cut', String(warning), null, {
+    guest: guest.name,
+    cause,
+    ...(seconds !== undefined && { seconds }),
+  });
 }
 
 /** Shuts guests down in parallel, for a stop of the DRVM or of the primary's node. */

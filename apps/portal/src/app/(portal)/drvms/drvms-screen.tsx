@@ -6,6 +6,7 @@ import { useTranslations } from 'next-intl';
 import { useMemo, useState } from 'react';
 import type { DrvmsQuery as QueryData } from '@/gen/graphql';
 import { DrvmsQuery } from '@/graphql/drvm';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { byName } from '@/parts/by-name';
@@ -19,7 +20,6 @@ import { type Filter, useList } from '@/parts/lists/use-list';
 import { ScreenHead } from '@/parts/screen-head';
 import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
-import { useWords } from '@/parts/use-words';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { useDrvmActions } from './use-drvm-actions';
 
@@ -39,7 +39,7 @@ export function DrvmsScreen() {
   const tStates = useTranslations('states');
   const tSharing = useTranslations('sharing');
   const { amounts } = useAmounts();
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const viewer = useViewer();
   const { items, error, refresh } = useAllPages(DrvmsQuery, drvmsOf, REFRESH_MS);
   const [isImporting, setImporting] = useState(false);
@@ -126,7 +126,7 @@ export function DrvmsScreen() {
                     <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} />
                     {drvm.detail && (
                       <Text size="xs" c="dimmed" maw={260}>
-                        {phrase(drvm.detail)}
+                        {translate(drvm.detailText ?? drvm.detail)}
                       </Text>
                     )}
                   </td>

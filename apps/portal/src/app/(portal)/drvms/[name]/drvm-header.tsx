@@ -5,10 +5,10 @@ import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useState } from 'react';
 import type * as Gql from '@/gen/graphql';
+import { useErrorText } from '@/i18n/use-error-text';
 import Link from '@/parts/link';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
-import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import classes from './drvm-header.module.css';
 import { ProtectionLine } from './protection-line';
@@ -41,7 +41,7 @@ export function DrvmHeader({
 }): ReactNode {
   const t = useTranslations('drvm');
   const tSharing = useTranslations('sharing');
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const access = useDrvmAccess(drvm.id);
   const kind = useDvosKind(drvm.dvos);
   const [operation, setOperation] = useState<string | null>(null);
@@ -78,7 +78,7 @@ export function DrvmHeader({
             {t('summary', { department: drvm.tenant, dvos: drvm.dvos, nodes: drvm.slices.length })}
             {drvm.owner && ` · ${tSharing('owner', { owner: drvm.owner })}`}
           </Text>
-          {drvm.detail && <Text size="sm">{phrase(drvm.detail)}</Text>}
+          {drvm.detail && <Text size="sm">{translate(drvm.detailText ?? drvm.detail)}</Text>}
           {drvm.protection && <ProtectionLine protection={drvm.protection} />}
         </div>
         {allows(access, 'manage') && <DrvmActions drvm={drvm} access={access} onOperation={setOperation} />}

@@ -1,4 +1,5 @@
 'use client';
+import { type Localizable } from '@drvs/contracts/localizable';
 import { Alert, Button, Checkbox, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
@@ -7,10 +8,10 @@ import type { DrvmDetailQuery } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
 import { ConfigureGuestsMutation } from '@/graphql/guests';
 import { CaptureImageMutation } from '@/graphql/images';
+import { useErrorText } from '@/i18n/use-error-text';
 import type { FormValues } from '@/parts/form-values';
 import { GuestFields, type GuestValues } from '@/parts/guest-fields';
 import { FormDialog } from '@/parts/lazy-form-dialog';
-import { useWords } from '@/parts/use-words';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { sendBytes } from './files/file-requests';
 
@@ -26,6 +27,7 @@ interface DiskCopy {
   hasFirmware?: boolean;
   disks?: number;
   warnings: string[];
+  warningTexts?: Localizable[];
 }
 
 const DIALOGS = { settings: SettingsDialog, export: ExportDialog, capture: CaptureDialog };
@@ -117,13 +119,16 @@ const newUuid = (): string =>
 
 function ExportDialog({ drvm, onClose }: DialogProps): ReactNode {
   const t = useTranslations('guests.export');
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const [closed] = useState(() => new AbortController());
-  const links = (address: string, { warnings, hasFirmware, disks = 1 }: DiskCopy): ReactNode => (
+  const links = (
+    address: string,
+    { warnings, warningTexts, hasFirmware, disks = 1 }: DiskCopy,
+  ): ReactNode => (
     <Stack>
-      {warnings.map((warning) => (
+      {(warningTexts ?? warnings).map(translate).map((warning) => (
         <Alert key={warning} color="yellow">
-          {phrase(warning)}
+          {warning}
         </Alert>
       ))}
       <Text size="sm">{t('ready')}</Text>

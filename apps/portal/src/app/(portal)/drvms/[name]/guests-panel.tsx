@@ -4,13 +4,13 @@ import { useTranslations } from 'next-intl';
 import { ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
 import { ControlGuestMutation, GuestsQuery } from '@/graphql/guests';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ScrollBox } from '@/parts/scroll-box';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { useWords } from '@/parts/use-words';
 
 const REFRESH_MS = 3_000;
 const COLUMNS = ['name', 'state', 'node', 'address', 'accelerator', 'local', 'remote', 'paging'] as const;
@@ -27,7 +27,7 @@ export function GuestsPanel({
   children?: ReactNode;
 }): ReactNode {
   const t = useTranslations('guests');
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const { amount } = useAmounts();
   const { data, error, refresh } = usePolledQuery({ query: GuestsQuery, variables: { drvm } }, REFRESH_MS);
   const [, control] = useMutation(ControlGuestMutation);
@@ -82,10 +82,10 @@ export function GuestsPanel({
         </Table>
       </ScrollBox>
       {data.guests.map(
-        ({ name, warning }) =>
+        ({ name, warning, warningText }) =>
           warning && (
             <Alert key={name} color="yellow" mt="xs">
-              {phrase(warning)}
+              {translate(warningText ?? warning)}
             </Alert>
           ),
       )}

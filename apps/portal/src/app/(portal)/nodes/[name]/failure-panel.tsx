@@ -3,12 +3,12 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ConfirmOffMutation, NodeFailureQuery, ReleaseNodeMutation } from '@/graphql/node';
+import { useErrorText } from '@/i18n/use-error-text';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { notifyOutcome } from '@/parts/notify';
 import { Section } from '@/parts/section';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { useWords } from '@/parts/use-words';
 
 const REFRESH_MS = 3_000;
 /** Nothing proves yet that it is off: an administrator may confirm it. */
@@ -17,7 +17,7 @@ const UNPROVEN = ['suspect', 'confirmed', 'fencing'];
 /** Of a node that fell silent: what is known, what is done about it, and what only a person can add. */
 export function FailurePanel({ node, mayAct }: { node: string; mayAct: boolean }) {
   const t = useTranslations('failure');
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const moment = useMoment();
   const { data, refresh } = usePolledQuery({ query: NodeFailureQuery, variables: { node } }, REFRESH_MS);
   const [isConfirming, setConfirming] = useState(false);
@@ -25,7 +25,7 @@ export function FailurePanel({ node, mayAct }: { node: string; mayAct: boolean }
   const [{ fetching }, release] = useMutation(ReleaseNodeMutation);
   const failure = data?.nodeFailure;
   if (!failure || failure.phase === 'well') return null;
-  const { phase, reason, since, heldUntil, evidence } = failure;
+  const { phase, reason, reasonText, since, heldUntil, evidence } = failure;
   const letIn = () => notifyOutcome(release({ node }), t('notReleased')).then(refresh);
   return (
     <Section title={t('title')}>
@@ -34,14 +34,14 @@ export function FailurePanel({ node, mayAct }: { node: string; mayAct: boolean }
           <b>{t.has(`phases.${phase}`) ? t(`phases.${phase}`) : phase}</b> · {moment(since)}
           {heldUntil && ` · ${t('until', { at: moment(heldUntil) })}`}
         </Text>
-        <Text size="sm">{phrase(reason)}</Text>
+        <Text size="sm">{translate(reasonText ?? reason)}</Text>
         {evidence.length > 0 && (
           <details>
             <summary>{t('evidence', { count: evidence.length })}</summary>
             <List size="sm" mt={4}>
-              {evidence.map(({ at, by, says }) => (
+              {evidence.map(({ at, by, says, saysText }) => (
                 <List.Item key={`${at} ${by} ${says}`}>
-                  {moment(at)} · {by}: {phrase(says)}
+                  {moment(at)} · {by}: {translate(saysText ?? says)}
                 </List.Item>
               ))}
             </List>

@@ -22,7 +22,6 @@ import { Tag } from '@/parts/tag';
 import { useClusterMap } from '@/parts/use-cluster-map';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { useWords } from '@/parts/use-words';
 import { seesPower, useViewer } from '@/session/session';
 import { FailurePanel } from './failure-panel';
 import { NodeActions } from './node-actions';
@@ -44,7 +43,6 @@ export function NodeScreen({ name }: { name: string }) {
   const format = useFormatter();
   const { amount } = useAmounts();
   const moment = useMoment();
-  const { phrase } = useWords();
   const translate = useErrorText();
   const { data, error, refresh } = usePolledQuery({ query: NodeQuery, variables: { name } });
   const { map, updatedAt } = useClusterMap({ words: name });
@@ -158,7 +156,7 @@ export function NodeScreen({ name }: { name: string }) {
                   value={
                     <Group gap="xs">
                       <StateBadge state={power.state} />
-                      <Text size="sm">{phrase(power.reason)}</Text>
+                      <Text size="sm">{translate(power.reasonText ?? power.reason)}</Text>
                     </Group>
                   }
                 />

@@ -10,6 +10,7 @@ import {
   RestoreSnapshotMutation,
   SnapshotsQuery,
 } from '@/graphql/backups';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
@@ -18,12 +19,11 @@ import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure, notifyWarning } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 
 export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) {
   const t = useTranslations('backups');
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const mayChange = allows(useDrvmAccess(drvm), 'use');
   const { data, error, refresh } = usePolledQuery({
     query: SnapshotsQuery,
@@ -37,7 +37,8 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
   const take = async () => {
     const result = await create({ drvm });
     if (result.error) notifyFailure(t('failed'), result.error);
-    for (const warning of result.data?.createSnapshot.warnings ?? []) notifyWarning(phrase(warning));
+    const { warnings, warningTexts } = result.data?.createSnapshot ?? {};
+    for (const warning of warningTexts ?? warnings ?? []) notifyWarning(translate(warning));
     refresh();
   };
   return (

@@ -7,11 +7,11 @@ import { useMutation, useQuery } from 'urql';
 import type { RunsQuery } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
 import { DeleteRunOutputMutation, RunOutputQuery } from '@/graphql/runs';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Tag } from '@/parts/tag';
-import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { OutputPanel } from '../output-panel';
 import { OutputText } from '../output-text';
@@ -93,7 +93,7 @@ function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
   const t = useTranslations('runs');
   const tOutput = useTranslations('output');
   const { bytes } = useAmounts();
-  const { phrase } = useWords();
+  const translate = useErrorText();
   const { number, command, state, reason, outputBytes, lostBytes } = run;
   const [{ data, error }, ask] = useQuery({
     query: RunOutputQuery,
@@ -103,7 +103,7 @@ function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
   const title = t('outputOf', { number });
   const isCutOff = state === 'stopped' || state === 'lost';
   const notes = [
-    isCutOff ? t(state === 'stopped' ? 'stoppedNote' : 'lostNote') : reason && phrase(reason),
+    isCutOff ? t(state === 'stopped' ? 'stoppedNote' : 'lostNote') : reason && translate(reason),
     lostBytes > 0 && t('partlyKept', { kept: bytes(outputBytes - lostBytes), all: bytes(outputBytes) }),
     data && data.runOutput.length > SHOWN_CHARACTERS && t('partlyShown'),
   ];
