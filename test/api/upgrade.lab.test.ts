@@ -127,6 +127,8 @@ describe('a rolling upgrade', () => {
         tenant: 'physics',
         processes: 1,
         reason: expect.stringMatching(/^it cannot leave node1: ./),
+        node: 'node1',
+        rule: expect.any(String),
       },
     ]);
     await expect(upgrade()).rejects.toThrow('only a restart, which ends their programs, can upgrade lab');

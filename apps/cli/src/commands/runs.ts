@@ -52,7 +52,8 @@ async function printOutput(shell: Shell, drvm: string, run: number): Promise<voi
   const view = await shell.api.get('/drvms/{drvm}/runs/{run}', { drvm, run });
   if (shell.isJson) shell.result({ ...view, output: Buffer.concat(pieces).toString() }, () => '');
   else if (view.state !== 'exited') shell.note(`drvs: run ${run} ${UNFINISHED[view.state]}`);
-  else noteEnding(shell, view.pid, { ...view, exitCode: view.exitCode ?? 0 });
+  else
+    noteEnding(shell, view.pid, { reason: view.reason, signal: view.signal, exitCode: view.exitCode ?? 0 });
   // A run that goes on has printed more since.
   const lost =
     view.state === 'running' ? view.lostBytes : Math.max(view.lostBytes, view.outputBytes - received);

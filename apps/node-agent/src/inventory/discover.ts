@@ -28,7 +28,7 @@ const RESERVE = {
   diskGiB: (totalGiB: number) => Math.max(2, Math.round(totalGiB / 20)),
 };
 
-export interface HostFacts extends Omit<NodeInventory, 'offered' | 'enforcement' | 'agentVersion'> {
+export interface HostFacts extends Omit<NodeInventory, 'offered' | 'enforcement' | 'notes' | 'agentVersion'> {
   /** Of the file system that holds the agent's data. */
   diskFreeGiB: number;
   notes: Localizable[];

@@ -39,7 +39,7 @@ export async function keepPresentFiles(
     const restic = await catalog.openForWriting(step.signal);
     const { clusterId } = await catalog.state();
     await store(restic, { id, clusterId, isScheduled: false, keptUntil, replacedBy: step.backupId }, (text) =>
-      step.context.log(text),
+      step.context.log(String(text)),
     );
     await catalog.verifyScheduled(restic, id, step.progress(0.45, 0.5));
   } catch (cause) {

@@ -314,7 +314,7 @@ export class Migrations {
     );
   }
 
-  #report(task: Task, failure: DrvsError, cause?: DrvsError): DrvsError {
+  #report(task: Task, failure: DrvsError, cause?: unknown): DrvsError {
     if (cause && task.state === 'running' && notePinned(task, cause)) this.deps.table.saveLater(task);
     this.deps.announce('process.migration-failed', task, failure.message);
     return failure;

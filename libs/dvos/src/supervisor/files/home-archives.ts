@@ -216,4 +216,6 @@ export class HomeArchives {
 }
 
 export const restarted = (during: string): DrvsError =>
-  new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${during}`);
+  new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${during}`, {
+    details: { isRestarted: true },
+  });

@@ -110,8 +110,7 @@ export async function copyForExport(
       };
     } catch (error) {
       guests.deps.signal.throwIfAborted();
-      if (attempt === MAX_ATTEMPTS || DrvsError.from(error).message !== restarted('backup').message)
-        throw error;
+      if (attempt === MAX_ATTEMPTS || !DrvsError.from(error).details?.isRestarted) throw error;
     }
   }
 }
