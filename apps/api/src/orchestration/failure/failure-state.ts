@@ -169,7 +169,7 @@ function advanceSuspect(
   if (sight.isApiAlone) {
     return waits(
       record,
-      'the API hears less than half of the nodes: it may itself be the one that is cut off',
+      msg`the API hears less than half of the nodes: it may itself be the one that is cut off`,
       node,
       nowMs,
     );
