@@ -37,7 +37,7 @@ describe('a refusal that names a field', () => {
 
 describe('in Spanish', () => {
   it("a finding of doctor is translated, also where it quotes a node's note", async () => {
-    const note = 'linux: the agent does not run as root. Run it as root on a Linux host.';
+    const note = msg`${'linux'}: ${'the agent does not run as root. Run it as root on a Linux host.'}`;
     const verdict = verdictOf('warning', note, msg`For linux DRVMs, see docs/operating/linux-nodes.md.`);
     const diagnose = { isHealthy: true, findings: [{ check: 'checkpoints', subject: 'node1', ...verdict }] };
     await show(<HealthPanel />, { locale: 'es', api: { diagnose, failureMode: 'manual' } });

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { DvosKind } from './dvos.js';
 import { type Localizable, localize, textsFields } from './localizable/index.js';
+import { type NodeNote } from './resources.js';
 import { LocalizableView } from './views/common.js';
 
 export const NodeKind = z
@@ -16,15 +17,6 @@ export const NodeKind = z
   })
   .describe('Whether a node runs DRVMs of one kind');
 export type NodeKind = z.infer<typeof NodeKind>;
-
-export const NodeNote = z.object({
-  text: LocalizableView,
-  /** The kind of DVOS that the note is about; absent if it is about the node. */
-  kind: z.string().optional(),
-  /** With `kind`. `obstacle` and `pending`: the kind is not offered. `no-migration`: it is, but its tasks cannot move. */
-  code: z.string().optional(),
-});
-export type NodeNote = z.infer<typeof NodeNote>;
 
 export const obstacleNote = (kind: DvosKind, text: Localizable): NodeNote => ({
   kind,

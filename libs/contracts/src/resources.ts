@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { NodeLibraries } from './environments.js';
 import { CpuProfile } from './linux-cpu.js';
-import { NodeNote } from './node-kinds.js';
+import { LocalizableView } from './views/common.js';
 
 /** Amounts by resource class, the unit of inventories, allocations, quotas and limits. */
 export const ResourceAmounts = z.object({
@@ -53,6 +53,16 @@ export const WireGuardKey = z
   .string()
   .regex(/^[A-Za-z0-9+/]{43}=$/)
   .meta({ example: `${'A'.repeat(43)}=` });
+
+/** What an agent tells the operator about its node. */
+export const NodeNote = z.object({
+  text: LocalizableView,
+  /** The kind of DVOS that the note is about; absent if it is about the node. */
+  kind: z.string().optional(),
+  /** With `kind`. `obstacle` and `pending`: the kind is not offered. `no-migration`: it is, but its tasks cannot move. */
+  code: z.string().optional(),
+});
+export type NodeNote = z.infer<typeof NodeNote>;
 
 /** What an agent found on its host, and the share of it that it offers to DRVMs. */
 export const NodeInventory = z.object({

@@ -1,4 +1,4 @@
-import { msg, NodeInventory, notesOf, type Page } from '@drvs/contracts';
+import { msg, type NodeInventory, notesOf, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Slice as SliceRow } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -15,8 +15,11 @@ export function nodeObject(row: NodeRow, actor: Actor): Node {
   const { enforcement, ...view } = nodeDetailViewOf(row, actor);
   const { cpu, memory, namespaces, user, notes } = enforcement;
   const limits = msg`cpu: ${cpu}, memory: ${memory}, namespaces: ${namespaces.join('+') || 'none'}, ${user}`;
-  const inventory = NodeInventory.safeParse(row.inventory).data;
-  const aboutNode = notesOf(inventory ?? { enforcement }).filter(({ kind }) => kind === undefined);
+  // The agent's channel has checked it, and a list of nodes should not parse each inventory twice.
+  const inventory = row.inventory as Partial<NodeInventory> | null;
+  const aboutNode = notesOf({ notes: inventory?.notes, enforcement }).filter(
+    ({ kind }) => kind === undefined,
+  );
   return {
     ...view,
     labels: Object.entries(view.labels).map(([key, value]) => ({ key, value })),

@@ -107,7 +107,12 @@ function linuxOf(inventory: NodeInventory): Verdicts {
   return {
     pool: pool ? ok(pool) : warning(msg`it has no storage pool`, remedy),
     checkpoints: obstacle
-      ? warning(revive(obstacle.text), remedy)
+      ? warning(
+          obstacle.code === 'no-migration'
+            ? revive(obstacle.text)
+            : msg`${obstacle.kind}: ${revive(obstacle.text)}`,
+          remedy,
+        )
       : ok(msg`nothing is known to be missing; CRIU is tried at the first checkpoint`),
   };
 }
