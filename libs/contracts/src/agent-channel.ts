@@ -1,20 +1,15 @@
 import { z } from 'zod';
 import { CampusAddress } from './campus-address.js';
-import {
-  ContainerEvent,
-  ContainerMethods,
-  ContainerSpec,
-  DiskCounters,
-  HomePlace,
-  Quorum,
-  Refused,
-  SiteAccess,
-} from './container-control.js';
+import { ContainerMethods } from './container-control.js';
+import { ContainerEvent } from './container-events.js';
+import { ContainerSpec } from './container-spec.js';
+import { DiskCounters, HomePlace, Quorum, Refused } from './container-status.js';
 import { LinkTicket } from './direct-link.js';
 import { EnvironmentMethods } from './environments.js';
 import { ImageMethods } from './images.js';
 import { JobCounts } from './job-queue.js';
 import type { MethodContract } from './method-contract.js';
+import { SiteAccess } from './network-grants.js';
 import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
 import { isVersion } from './releases.js';

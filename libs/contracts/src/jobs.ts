@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { AgentMethods } from './agent-channel.js';
-import { ContainerSpec, MigrationMode } from './container-control.js';
+import { MigrationMode } from './container-processes.js';
+import { ContainerSpec } from './container-spec.js';
 
 /**
  * What BullMQ carries. Two kinds of queues: `operations` (one job an operation; its worker walks the steps) and one

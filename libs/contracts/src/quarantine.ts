@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { ContainerSpec, HomePlace } from './container-control.js';
+import { ContainerSpec } from './container-spec.js';
+import { HomePlace } from './container-status.js';
 
 /** What a node stores of one DRVM, as its agent reads it from disk. */
 export const StoredCopy = z.object({
