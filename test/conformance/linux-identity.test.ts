@@ -12,6 +12,7 @@ jest.setTimeout(SLOW_MS);
 
 const GUESTS = join(import.meta.dirname, '../e2e/programs/moves');
 const BUILD = '../same-file.c -pthread -o program';
+const UNUSUAL = 'cc -static -pthread ../unusual-calls.c';
 const PYTHON = '/usr/bin/python3 -B';
 
 describeAsRoot('the identity of a linux task', () => {
@@ -97,12 +98,59 @@ describeAsRoot('the identity of a linux task', () => {
 
     test('keeps the CPU clocks and blocked transfers of static programs', async () => {
       const compilers = scaled({
-        ci: ['cc -static', 'musl-gcc -static'],
+        ci: ['cc -static', 'musl-gcc -static', 'cc'],
         lab: ['cc -static', 'musl-gcc -static', 'cc -static-pie', 'musl-gcc', 'cc'],
       });
       const commands = compilers.map((compiler) => `${compiler} -pthread ../../static-calls.c; ./a.out`);
       expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
     });
+
+    labTest('fills the buffers of long reads of random bytes', async () => {
+      const commands = ['getrandom', 'urandom'].map((name) => `cc ../../unusual-calls.c; ./a.out ${name}`);
+      expect(await outputAfterPauses(commands)).toBe('same\nsame\n');
+    });
+
+    /** Moves the task, tells it so, and waits for its response. */
+    async function startMoved(name, response) {
+      const task = await startWaiting(`${UNUSUAL}; exec ./a.out ${name}`);
+      await move(task.pid);
+      writeFileSync(inHome(task.folder, 'moved'), '');
+      await drvm.until(() => existsSync(inHome(task.folder, response)), SLOW_MS);
+      return task;
+    }
+
+    labTest('keeps the CPU time in code that a static program loads between two moves', async () => {
+      const task = await startMoved('late-code', 'loaded');
+      await move(task.pid, 'node1');
+      expect(await finish(task)).toBe('same\n');
+    });
+
+    labTest('gives a static process none of the time of an earlier one with its pid', async () => {
+      const task = await startMoved('reused-pid', 'reaped');
+      const hostPid = execFileSync('pgrep', ['-nfx', './a.out reused-pid'], { encoding: 'utf8' }).trim();
+      const last = Number(readFileSync(inHome(task.folder, 'pid'), 'utf8')) - 1;
+      execFileSync('nsenter', [
+        '-t',
+        hostPid,
+        '-p',
+        'sh',
+        '-c',
+        `echo ${last} >/proc/sys/kernel/ns_last_pid`,
+      ]);
+      expect(await finish(task)).toBe('same\n');
+    });
+
+    test.each(
+      [
+        ['recvmmsg', /a.out waits in recvmmsg, which a pause could cut short/],
+        ['writable-code', /a.out would count its CPU time from zero again, because .* cannot be patched/],
+        ['recvmsg', /a.out waits in recvmsg/],
+        ['no-descriptor', /a.out waits in recvfrom/],
+        ['no-addresses', /from zero again, because it is at its limit of address space/],
+      ].slice(0, scaled({ ci: 2, lab: 5 })),
+    )('keeps a static program in place, and says why: %s', (name, reason) =>
+      expectStays(`${UNUSUAL}; ./a.out ${name}`, reason, /^same\n$/),
+    );
 
     labTestWith('go')(
       'keeps those of a Go program that listens',

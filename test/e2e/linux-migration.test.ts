@@ -382,10 +382,11 @@ describeAsRoot('The migration of linux tasks', () => {
       await isBack('node3');
     });
 
-    it('reports the loss of a task whose source dies, holds another until it may repeat its writes, and resumes a third with --restart', async () => {
+    it('reports the loss of a task whose source dies, holds another until it may repeat its writes, and resumes a third with --restart, whose output appears once', async () => {
       const saved = await startCounter('node2', 'saved', [], { checkpointEverySeconds: 1 });
-      const script = 'until [ -e saved.end ]; do sleep 0.1; done';
-      const restarting = await start('node2', ['sh', '-c', script], {
+      // More than an init leaves unacknowledged.
+      const rows = Array.from({ length: 100_000 }, (_, row) => `${row}\n`);
+      const restarting = await start('node2', [PYTHON, 'printer.py', 'saved', String(rows.length)], {
         checkpointEverySeconds: 1,
         restart: true,
       });
@@ -396,6 +397,8 @@ describeAsRoot('The migration of linux tasks', () => {
           (each) => records.find(({ pid }) => pid === each).checkpoints.last?.at > countingSince,
         );
       });
+      await touch('saved.print');
+      await prints(restarting, 'printed');
       const { pid, unlock, outcome } = await parkMove('source');
       const counted = numbersIn('source.log');
       killSupervisor('node2');
@@ -420,6 +423,12 @@ describeAsRoot('The migration of linux tasks', () => {
       await resumes(saved);
       await touch('saved.end');
       expect(await ending(saved)).toMatchObject({ exitCode: 0 });
+      expect(await ending(restarting)).toMatchObject({ exitCode: 0 });
+      const output = JSON.parse((await stack.drvs('logs', 'lab', String(restarting), '--json')).stdout);
+      expect([output.stderr, output.stdout === `before\n${rows.join('')}after\n`]).toEqual([
+        'printed\n',
+        true,
+      ]);
 
       // Appended lines are repeated from the checkpoint on; those written at an offset are overwritten.
       const [appended, overwritten] = [numbersIn('saved.log'), numbersIn('saved.data')];

@@ -196,8 +196,8 @@ export const CheckpointServices = {
       defersLocks: z.boolean().optional(),
       /** Other tasks have run since it was suspended, and may have taken its locks. */
       isLate: z.boolean().optional(),
-      /** Of a periodic checkpoint: fails with `details.hasChanges` if the task may have written a file since. */
-      refusesChanges: z.boolean().optional(),
+      /** When a periodic checkpoint was taken. The restore fails with `details.hasChanges` if the task may have written a file since. */
+      unchangedSinceMs: z.number().optional(),
     }),
     result: z.object({
       awaitsLocks: z.boolean().optional(),

@@ -1,5 +1,5 @@
 // Checkpoints of `linux` tasks, with the snapshots that their restores are compared with.
-import { readFile } from 'node:fs/promises';
+import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile, succeed } from '../../support/drvm-files.js';
@@ -43,12 +43,21 @@ export async function crashAfterCheckpoint(site: StoredSite): Promise<number> {
   await site.end('supervisor');
   await site.end(node);
   process.kill(supervisorPidOf(site.stack, node, id), 'SIGKILL');
+  const rows = join(site.stack.data, 'pool/drvms', id, 'home/rows');
+  await writeFile(rows, '');
+  await chmod(rows, 0o666);
   return pid;
 }
 
+/** It is held first, since a file has changed after its checkpoint. */
 export async function expectCheckpointResumed(site: StoredSite, pid: number): Promise<void> {
   await untilRunning(site.stack, 'crashed');
-  expect(await site.finish('crashed', pid)).toMatch(/^(\d+\n)\1$/);
+  await eventually('it is held', async () => (await site.stack.printed('crashed', pid)).includes('is held'));
+  expect(await site.stack.printed('crashed', pid)).toContain('/home/rows has changed since its checkpoint');
+  await site.drvs(`kill crashed ${pid} CONT`);
+  expect(await site.finish('crashed', pid)).toMatch(
+    /^(\d+\n)drvs: .* is held .*\ndrvs: .* may repeat .*\n\1$/,
+  );
 }
 
 /** Only for the lab, and as the last group. */

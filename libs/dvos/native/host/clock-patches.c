@@ -7,6 +7,8 @@
 
 #ifndef __x86_64__
 void patch_clock_calls(pid_t process) { (void)process; }
+/* identity-risks.ts keeps all such programs in place. */
+bool has_unpatchable_clock_call(pid_t process) { return (void)process, false; }
 #else
 #include <fcntl.h>
 #include <stdlib.h>
@@ -16,13 +18,18 @@ void patch_clock_calls(pid_t process) { (void)process; }
 #include <sys/user.h>
 #include <unistd.h>
 
-enum { MOVE_TO_EAX = 0xb8, JUMP = 0xe9, JUMP_BYTES = 5, MAX_LEAD_BYTES = 24, STUB_BYTES = 64, CHUNK_BYTES = 1 << 18 };
+enum { MOVE_TO_EAX = 0xb8, MOVE_CONSTANT = 0xc7, THREAD_PREFIX = 0x64, JUMP = 0xe9, JUMP_BYTES = 5, STUB_BYTES = 64, CHUNK_BYTES = 1 << 18 };
+/* How far before `syscall` the load of a constant number, and the start of the C library's `syscall`, may lie. */
+enum { MAX_LEAD_BYTES = 24, MAX_SHUFFLE_BYTES = 128 };
+/* In place of a lead's length. */
+enum { UNPATCHABLE = -1 };
 /* A jump reaches 2 GiB. */
 static const int64_t REACH = INT32_MAX - 2 * PAGE_BYTES;
 
-/* What precedes `syscall` in the functions that make any call: Go's since 1.18, and `syscall` of glibc. */
+/* What precedes `syscall` in Go's function that makes any call, since 1.18. */
 static const uint8_t GO_LEAD[] = {0x49, 0x89, 0xf2, 0x48, 0x89, 0xfa, 0x48, 0x89, 0xce, 0x48, 0x89, 0xdf};
-static const uint8_t GLIBC_LEAD[] = {0x4d, 0x89, 0xc2, 0x4d, 0x89, 0xc8, 0x4c, 0x8b, 0x4c, 0x24, 0x08};
+/* The C library's `syscall` shifts its arguments: rdi to rax, r8 to r10, and r9 to r8. */
+static const uint8_t SHUFFLE[][3] = {{0x48, 0x89, 0xf8}, {0x4d, 0x89, 0xc2}, {0x4d, 0x89, 0xc8}};
 
 typedef struct __attribute__((packed)) {
   uint8_t move_to_rcx[2];
@@ -43,14 +50,15 @@ static struct {
 /* The length of a mov, movsxd, lea or xor that does not depend on its own address; otherwise 0. */
 static size_t movable_length(const uint8_t *code) {
   if (code[0] > MOVE_TO_EAX && code[0] < MOVE_TO_EAX + 8) return 1 + sizeof(uint32_t);
-  size_t at = (code[0] & 0xf0) == 0x40;
-  if (!memchr("\x31\x63\x89\x8b\x8d", code[at++], 5)) return 0;
+  size_t at = code[0] == THREAD_PREFIX;
+  at += (code[at] & 0xf0) == 0x40;
+  size_t constant = code[at] == MOVE_CONSTANT ? sizeof(uint32_t) : 0;
+  if (!memchr("\x31\x63\x89\x8b\x8d\xc7", code[at++], 6)) return 0;
   unsigned mode = code[at] >> 6, base = code[at] & 7;
   at++;
-  if (mode == 3) return at;
-  if (base == 4) base = code[at++] & 7;
-  if (mode == 0) return base == 5 ? 0 : at;
-  return at + (mode == 1 ? 1 : 4);
+  if (mode == 0 && base == 5) return 0;
+  if (mode != 3 && base == 4) base = code[at++] & 7;
+  return at + (mode == 1 ? 1 : mode == 2 || (mode == 0 && base == 5) ? 4 : 0) + constant;
 }
 
 static bool loads_clock_call(const uint8_t *code) {
@@ -61,18 +69,31 @@ static bool loads_clock_call(const uint8_t *code) {
   return number == SYS_clock_gettime || number == SYS_getrusage || number == SYS_times || number == SYS_wait4;
 }
 
+/* Follows the instructions from `next` on. A call, a jump or a return leads elsewhere, and so does an earlier patch. */
+static int follow_to_call(const uint8_t *next, const uint8_t *call, int length) {
+  for (; next < call && movable_length(next); next += movable_length(next)) {
+    if (call - next >= JUMP_BYTES) length = call - next;
+  }
+  if (next == call) return length;
+  return next > call || memchr("\xb8\xc3\xe8\xe9\xeb\xff", *next, 6) || memcmp(next, "\x0f\x05", SYSCALL_BYTES) == 0 ? 0 : UNPATCHABLE;
+}
+
 /* How many bytes before the `syscall` at `call` move to a stub; 0 if it is left alone. */
-static size_t lead_length(const uint8_t *call, bool is_c_wrapped) {
+static int lead_length(const uint8_t *call, bool is_c_wrapped) {
   if (memcmp(call - sizeof GO_LEAD, GO_LEAD, sizeof GO_LEAD) == 0) return sizeof GO_LEAD;
   if (is_c_wrapped) return 0;
-  if (memcmp(call - sizeof GLIBC_LEAD, GLIBC_LEAD, sizeof GLIBC_LEAD) == 0) return sizeof GLIBC_LEAD;
-  for (size_t bytes = JUMP_BYTES; bytes < MAX_LEAD_BYTES; bytes++) {
+  for (int bytes = JUMP_BYTES; bytes < MAX_LEAD_BYTES; bytes++) {
     if (!loads_clock_call(call - bytes)) continue;
-    const uint8_t *next = call - bytes + JUMP_BYTES;
-    while (next < call && movable_length(next)) next += movable_length(next);
-    return next == call ? bytes : 0;
+    /* The load itself is replaced, since a loop that repeats the call cannot lead past it. */
+    int length = follow_to_call(call - bytes + JUMP_BYTES, call, bytes);
+    return length > 0 ? bytes : length;
   }
-  return 0;
+  const uint8_t *moves[3];
+  for (int at = 0; at < 3; at++) {
+    if (!(moves[at] = memmem(call - MAX_SHUFFLE_BYTES, MAX_SHUFFLE_BYTES, SHUFFLE[at], sizeof *SHUFFLE))) return 0;
+  }
+  for (const uint8_t *later; (later = memmem(*moves + 1, call - *moves - 1, *SHUFFLE, sizeof *SHUFFLE));) *moves = later;
+  return follow_to_call(*moves, call, 0);
 }
 
 static int64_t distance(uint64_t address) { return llabs((int64_t)(address - lead.start)); }
@@ -131,21 +152,28 @@ static void patch(uint64_t start, const uint8_t *code, size_t bytes) {
   if (pwrite(memory, jump, sizeof jump, start) == sizeof jump) for_each_thread(space.thread, move_to_stub);
 }
 
-static void patch_region(Region region, bool is_c_wrapped) {
-  /* `movable_length` may read a few bytes past a call. */
-  static uint8_t code[CHUNK_BYTES + 8];
+/* Patches the region's calls, or with `is_trial` only looks at them. Returns false if one cannot be patched. */
+static bool patch_region(Region region, bool is_c_wrapped, bool is_trial) {
+  /* `movable_length` may read a few bytes past a call. Zeros stand for what precedes the region. */
+  static uint8_t buffer[MAX_SHUFFLE_BYTES + CHUNK_BYTES + 8];
+  uint8_t *code = buffer + MAX_SHUFFLE_BYTES;
+  bool is_complete = true;
   /* Chunks overlap, so that each call lies in one together with what precedes it. */
-  for (uint64_t start = region.start; start < region.end; start += CHUNK_BYTES - MAX_LEAD_BYTES - 1) {
+  for (uint64_t start = region.start, seen = 0; start + seen < region.end; seen = MAX_SHUFFLE_BYTES, start += CHUNK_BYTES - seen - 1) {
     ssize_t bytes = pread(memory, code, region.end - start < CHUNK_BYTES ? region.end - start : CHUNK_BYTES, start);
-    if (bytes <= MAX_LEAD_BYTES) return;
-    for (const uint8_t *call = code + MAX_LEAD_BYTES; (call = memmem(call, code + bytes - call, "\x0f\x05", SYSCALL_BYTES)); call++) {
-      size_t length = lead_length(call, is_c_wrapped);
-      if (length) patch(start + (call - length - code), call - length, length);
+    if (bytes <= (ssize_t)seen) break;
+    for (const uint8_t *call = code + seen; (call = memmem(call, code + bytes - call, "\x0f\x05", SYSCALL_BYTES)); call++) {
+      int length = lead_length(call, is_c_wrapped);
+      if (length == 0) continue;
+      lead.start = start + (call - length - code);
+      if (length == UNPATCHABLE || region.kind == CHANGING_CODE || (is_trial && !nearest_free_page())) is_complete = false;
+      else if (!is_trial) patch(lead.start, call - length, length);
     }
   }
+  return is_complete;
 }
 
-/* DRVS's own commands, as in identity-risks.ts. They read no CPU time, and every task has one. */
+/* DRVS's own commands, as in task-processes.ts. They read no CPU time, and every task has one. */
 static bool is_own_program(pid_t process) {
   char link[32], path[32] = "";
   snprintf(link, sizeof link, "/proc/%d/exe", process);
@@ -153,8 +181,10 @@ static bool is_own_program(pid_t process) {
   return strcmp(path, "/.drvs/bin/drvs-init") == 0 || strstr(path, "/dev/shm/#") == path || strstr(path, "/dev/shm/.drvs-") == path;
 }
 
-void patch_clock_calls(pid_t process) {
-  if (is_own_program(process)) return;
+/* All code is searched each time, since some may have been loaded after the last restore. */
+static bool patch_process(pid_t process, bool is_trial) {
+  if (is_own_program(process)) return true;
+  bool is_complete = true;
   AddressSpace before = read_address_space(process);
   if (bypasses_wrappers(&before)) {
     char path[32];
@@ -162,13 +192,17 @@ void patch_clock_calls(pid_t process) {
     memory = open(path, O_RDWR | O_CLOEXEC);
     space = read_address_space(process);
     entry = 0;
-    bool is_c_wrapped = find_region(&before, LIBRARY_DATA), is_patched = find_region(&before, STUB_PAGE);
+    bool is_c_wrapped = find_region(&before, LIBRARY_DATA);
     for (const Region *region = before.regions; region < before.regions + before.count; region++) {
-      if (region->kind == VDSO_CODE || (region->kind == PROGRAM_CODE && !is_patched)) patch_region(*region, is_c_wrapped);
+      if (region->kind == VDSO_CODE || region->kind == PROGRAM_CODE || region->kind == CHANGING_CODE) is_complete &= patch_region(*region, is_c_wrapped, is_trial);
     }
     free(space.regions);
     close(memory);
   }
   free(before.regions);
+  return is_complete;
 }
+
+void patch_clock_calls(pid_t process) { patch_process(process, false); }
+bool has_unpatchable_clock_call(pid_t process) { return !patch_process(process, true); }
 #endif

@@ -40,6 +40,9 @@ HOOK int cr_plugin_init(int stage) {
 static bool inspect(pid_t init) {
   FILE *facts = fopen(in_checkpoint("dump.facts"), "we");
   if (!facts || !list_processes(init) || !write_kernel_facts(facts) || !save_identity(facts)) return false;
+  for (size_t at = 0; at < process_count; at++) {
+    if (has_unpatchable_clock_call(processes[at].host_pid)) fprintf(facts, "#unpatchable\t%d\n", processes[at].host_pid);
+  }
   if (!take_terminals(facts, true) || fclose(facts) != 0) return false;
   FILE *image = fopen(in_checkpoint("images/terminals.img"), "we");
   return image && save_terminals(image) && fclose(image) == 0;

@@ -80,7 +80,10 @@ static bool read_all(void) {
   return true;
 }
 
-static bool is_gone(int pid) { return host_pid_of(pid) == 0; }
+static bool is_gone(const Row *row) {
+  const Reading *now = bsearch(&(Reading){.row = *row}, readings, reading_count, sizeof *readings, by_key);
+  return !now || now->row.real_start != row->real_start;
+}
 
 /* What the task sees. Counters that /proc gives only in ticks are rounded up, so that no clock goes backwards. */
 static Row shown_values(const Table *table, const Reading *reading) {

@@ -15,7 +15,7 @@
 enum { FIXED_IF_FREE = 0x100000 };
 /* A stub page is a private copy of this part of the library's file, by which it is recognized later. */
 enum { STUB_OFFSET = PAGE_BYTES };
-/* The signals that Go's runtime catches, as in identity-risks.ts. */
+/* The signals that Go's runtime catches, as in task-processes.ts. */
 static const uint64_t GO_SIGNALS = 0xfffffffc04400000;
 
 static unsigned kind_of(const char *access, uint64_t offset, const char *name) {
@@ -23,7 +23,7 @@ static unsigned kind_of(const char *access, uint64_t offset, const char *name) {
   if (strstr(name, IDENTITY_FOLDER "/identity") == name) return !is_code ? LIBRARY_DATA : offset == STUB_OFFSET ? STUB_PAGE : LIBRARY_CODE;
   if (strcmp(name, "[stack]") == 0 || strcmp(name, "[heap]") == 0) return GROWING_REGION;
   if (strcmp(name, "[vdso]") == 0) return VDSO_CODE;
-  return is_code && *name == '/' ? PROGRAM_CODE : OTHER_REGION;
+  return is_code ? PROGRAM_CODE : access[0] == 'r' && access[2] == 'x' ? CHANGING_CODE : OTHER_REGION;
 }
 
 AddressSpace read_address_space(pid_t thread) {

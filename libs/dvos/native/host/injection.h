@@ -19,7 +19,10 @@ typedef struct {
     OTHER_REGION,
     /* The stack or the heap. */
     GROWING_REGION,
+    /* Private and not writable, with or without a file. */
     PROGRAM_CODE,
+    /* Writable or shared, so that a patch would not last or would reach others. */
+    CHANGING_CODE,
     VDSO_CODE,
     LIBRARY_CODE,
     /* Only the loader maps this part. */
@@ -52,5 +55,7 @@ bool map_stub_page(pid_t thread, uint64_t address);
 
 /* Makes a restored process that bypasses the wrappers read its CPU time through the library. All its threads are stopped. */
 void patch_clock_calls(pid_t process);
+/* Whether `patch_clock_calls` would find a call that it cannot patch. It changes nothing. */
+bool has_unpatchable_clock_call(pid_t process);
 
 #pragma GCC visibility pop

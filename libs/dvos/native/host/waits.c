@@ -9,6 +9,7 @@ void wait_finish_transfer(pid_t thread) { (void)thread; }
 #include "injection.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/futex.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -27,7 +28,7 @@ typedef struct user_regs_struct Registers;
 enum { ERESTARTSYS = 512, ERESTARTNOHAND = 514, ERESTART_RESTARTBLOCK = 516 };
 /* Older headers lack these. */
 enum { SYS_PIDFD_OPEN = 434, SYS_PIDFD_GETFD = 438, SYS_EPOLL_PWAIT2 = 441 };
-enum { SYSCALL_INSTRUCTION = 0x050f, UNKNOWN = -1, NEVER = -1 };
+enum { SYSCALL_INSTRUCTION = 0x050f, UNKNOWN = -1, NEVER = -1, MEMORY_DEVICES = 1 };
 
 /*
  * A repeated call waits for its whole timeout again, so one that is longer than the interval between checkpoints would never
@@ -138,14 +139,53 @@ static long long deliverable_signals(pid_t thread) {
 
 static bool has_handler_to_run(pid_t thread) { return deliverable_signals(thread) & proc_number(thread, "status", "SigCgt: %llx"); }
 
-/* The task's preloaded library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
-static void note_short_transfer(pid_t thread, const Registers *r, bool is_new) {
-  Table *table = (long)r->rax > 0 && r->rax < r->rdx ? map_table(thread) : NULL;
+/* A file server is not asked. */
+static struct statx status_of(pid_t thread, int fd) {
+  char path[48];
+  struct statx status = {0};
+  snprintf(path, sizeof path, "/proc/%d/fd/%d", thread, fd);
+  statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &status);
+  return status;
+}
+
+static bool is_pipe(pid_t thread, int fd) { return S_ISFIFO(status_of(thread, fd).stx_mode); }
+
+/* /dev/zero and /dev/urandom fill any buffer, unless they are interrupted. */
+static bool is_memory_device(pid_t thread, int fd) {
+  struct statx status = status_of(thread, fd);
+  return S_ISCHR(status.stx_mode) && status.stx_rdev_major == MEMORY_DEVICES;
+}
+
+/* Whether the call, which is about to return, might have transferred more without the stop. A copy into a pipe never waits for more room. */
+static bool may_be_cut_short(pid_t thread, int call, const Registers *r) {
+  if ((long)r->rax <= 0) return false;
+  switch (call) {
+    case SYS_write: case SYS_sendto: return r->rax < r->rdx;
+    case SYS_writev: case SYS_sendmsg: return true;
+    case SYS_read: return r->rax < r->rdx && is_memory_device(thread, r->rdi);
+    case SYS_readv: return is_memory_device(thread, r->rdi);
+    case SYS_recvfrom: return r->rax < r->rdx && r->r10 & MSG_WAITALL;
+    case SYS_recvmsg: return r->rdx & MSG_WAITALL;
+    case SYS_getrandom: return r->rax < r->rsi;
+    case SYS_sendfile: return r->rax < r->r10 && !is_pipe(thread, r->rdi);
+    case SYS_splice: case SYS_copy_file_range: return r->rax < r->r8 && !is_pipe(thread, r->rdx);
+    default: return false;
+  }
+}
+
+static bool has_transfer_tag(const Registers *r) { return (r->r11 & ~CALL_MASK) == TRANSFER_TAG && r->rcx == r->rip; }
+
+typedef enum { STOPPED, RELEASED, REDIRECTED } TransferStep;
+
+/* The task's library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
+static void note_short_transfer(pid_t thread, TransferStep step) {
+  Table *table = map_table(thread);
   if (!table) return;
-  table->short_transfers += is_new;
+  table->short_transfers += step == STOPPED;
   int32_t id = proc_number(thread, "status", "NSpid: %*d %lld"), *slot = table->signalled + id % SIGNALLED_SLOTS;
   if (has_handler_to_run(thread)) *slot = id;
-  else if (*slot == id) *slot = 0;
+  else if (step == REDIRECTED) *slot = -id;
+  else if (abs(*slot) == id) *slot = 0;
   unmap_table(table);
 }
 
@@ -153,9 +193,8 @@ void wait_continue(pid_t thread, bool has_restart_block) {
   Registers r;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (int)r.orig_rax < 0) return;
   int call = r.orig_rax;
-  bool has_one_buffer = call == SYS_write || call == SYS_sendto || (call == SYS_recvfrom && r.r10 & MSG_WAITALL);
-  if (has_one_buffer) note_short_transfer(thread, &r, true);
-  if ((long)r.rax > 0 && (has_one_buffer ? r.rax < r.rdx : call == SYS_writev || call == SYS_sendmsg)) {
+  if (may_be_cut_short(thread, call, &r)) {
+    note_short_transfer(thread, STOPPED);
     r.r11 = TRANSFER_TAG | call;
     ptrace(PTRACE_SETREGS, thread, 0, &r);
   }
@@ -180,7 +219,8 @@ void wait_admit_signals(pid_t thread) {
   Registers r;
   uint16_t instruction;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0) return;
-  note_short_transfer(thread, &r, false);
+  /* Release 0.5.0 set no tag. */
+  if (has_transfer_tag(&r) || ((long)r.rax > 0 && r.rax < r.rdx)) note_short_transfer(thread, RELEASED);
   uint64_t tag = r.rax >> CODE_SHIFT;
   if (tag != TAG_NOHAND && tag != TAG_SYS) return;
   if (!peek(thread, r.rip, &instruction, sizeof instruction) || instruction != SYSCALL_INSTRUCTION) return;
@@ -194,21 +234,18 @@ void wait_admit_signals(pid_t thread) {
   ptrace(PTRACE_SETREGS, thread, 0, &r);
 }
 
-/* Whether the library made the call, or one of its wrappers will see the result. */
-static bool is_left_to_library(const AddressSpace *space, const Registers *r) {
-  const Region *library = find_region(space, LIBRARY_CODE);
-  if (library && r->rip >= library->start && r->rip < library->end) return true;
-  return r->r11 != SYS_writev && r->r11 != SYS_sendmsg && !bypasses_wrappers(space);
-}
-
+/* Without entries in the task's library, only its wrappers finish a transfer. */
 void wait_finish_transfer(pid_t thread) {
   Registers r;
-  if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (r.r11 & ~CALL_MASK) != TRANSFER_TAG || r.rcx != r.rip) return;
+  if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || !has_transfer_tag(&r)) return;
   r.r11 &= CALL_MASK;
   AddressSpace space = read_address_space(thread);
-  uint64_t entry = is_left_to_library(&space, &r) ? 0 : library_entry(&space, TRANSFER_ENTRY);
+  const Region *library = find_region(&space, LIBRARY_CODE);
+  bool is_finishing = library && r.rip >= library->start && r.rip < library->end;
+  uint64_t entry = is_finishing ? 0 : library_entry(&space, TRANSFER_ENTRY);
   free(space.regions);
   if (entry && !has_handler_to_run(thread)) r.rip = entry, r.orig_rax = -1;
+  if (entry || is_finishing) note_short_transfer(thread, REDIRECTED);
   ptrace(PTRACE_SETREGS, thread, 0, &r);
 }
 #endif

@@ -8,7 +8,7 @@
 /* A negative clock id holds the complement of a pid, a flag for threads, and a kind (include/linux/posix-timers_types.h). */
 enum { CLOCK_ID_SHIFT = 3, CLOCK_OF_THREAD = 4, CLOCK_KIND_MASK = 3, CLOCK_OF_USER_TIME = 1, CLOCK_OF_DEVICE = 3 };
 
-bool is_gone(int pid) { return KERNEL(kill, pid) == -ESRCH; }
+bool is_gone(const Row *row) { return KERNEL(kill, row_id(row)) == -ESRCH || is_reused(row); }
 
 /* `id` is 0 for the caller. */
 typedef const Row *RowFinder(int id, bool is_thread);
@@ -98,15 +98,18 @@ WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usa
 
 WRAPPER(pid_t, wait3, int *status, int options, struct rusage *usage) { return wrap_wait4(-1, status, options, usage); }
 
-/* The check for a reused pid needs more stack than entries.h allows. */
-static const Row *unconfirmed_row(int id, bool is_thread) { return find_row(&table, id ?: own_id(is_thread), is_thread); }
+/* Like `current_row`, without the thread-local variable that entries.h forbids. */
+static const Row *checked_row(int id, bool is_thread) {
+  const Row *row = find_row(&table, id ?: own_id(is_thread), is_thread);
+  return row && !is_reused(row) ? row : NULL;
+}
 
 static long corrected_result(int number, const long arguments[6], long result) {
   if (result < 0) return result;
-  if (number == SYS_getrusage) correct_own_usage(arguments[0], (struct rusage *)arguments[1], unconfirmed_row);
-  if (number == SYS_clock_gettime && counts_cpu(arguments[0])) correct_clock(arguments[0], (struct timespec *)arguments[1], unconfirmed_row);
+  if (number == SYS_getrusage) correct_own_usage(arguments[0], (struct rusage *)arguments[1], checked_row);
+  if (number == SYS_clock_gettime && counts_cpu(arguments[0])) correct_clock(arguments[0], (struct timespec *)arguments[1], checked_row);
   if (number != SYS_times) return result;
-  correct_times((struct tms *)arguments[0], unconfirmed_row);
+  correct_times((struct tms *)arguments[0], checked_row);
   return result + table.elapsed_ticks;
 }
 

@@ -114,7 +114,7 @@ struct stat;
 void correct_status(struct stat *status);
 
 /* cpu-time.c */
-bool is_gone(int pid);
+bool is_gone(const Row *row);
 /* For CLOCK_ENTRY of entries.h. */
 long call_with_earlier_time(int number, const long arguments[6]);
 

@@ -28,8 +28,12 @@ static char *append(char *end, const char *text) {
 }
 
 static char *append_number(char *end, uint64_t number) {
-  if (number >= 10) end = append_number(end, number / 10);
-  return append(end, (char[]){'0' + number % 10, 0});
+  for (uint64_t rest = number; rest >= 10; rest /= 10) end++;
+  char *digit = ++end;
+  do *--digit = '0' + number % 10;
+  while (number /= 10);
+  *end = 0;
+  return end;
 }
 
 static const char *after_digits(const char *text) {
@@ -48,10 +52,23 @@ static long read_stat(const char *path, char text[MAX_STAT_BYTES]) {
 
 static bool describes(const char *text, const Row *row) { return number_at(stat_field(text, STAT_START)) == row->real_start; }
 
+/* It reads in small pieces, for the sake of entries.h. A parenthesis in the name starts the count of fields again. */
 bool is_reused(const Row *row) {
-  char path[MAX_PATH_BYTES], text[MAX_STAT_BYTES];
-  append(append_number(append(path, "/proc/"), row_id(row)), "/stat");
-  return read_stat(path, text) > 0 && !describes(text, row);
+  char piece[32];
+  append(append_number(append(piece, "/proc/"), row_id(row)), "/stat");
+  long fd = KERNEL(openat, AT_FDCWD, (long)piece, O_RDONLY | O_CLOEXEC), length;
+  if (fd < 0) return false;
+  int field = 0;
+  int64_t start = 0;
+  while (field <= STAT_START && (length = KERNEL(read, fd, (long)piece, sizeof piece)) > 0) {
+    for (const char *each = piece; each < piece + length; each++) {
+      if (*each == ')') field = 2;
+      else if (*each == ' ') field++;
+      else if (field == STAT_START) start = 10 * start + (*each - '0');
+    }
+  }
+  KERNEL(close, fd);
+  return field > STAT_START && start != row->real_start;
 }
 
 static char *append_corrected(char *end, const char *text, const Row *row) {

@@ -54,7 +54,7 @@ typedef struct {
   uint32_t generation;
   /* Raised when a stop of the task has ended a transfer early (host/waits.c). */
   uint32_t short_transfers;
-  /* The threads whose transfer a signal would have ended meanwhile, each at its id modulo the size. */
+  /* The threads whose transfer a signal would have ended meanwhile, each at its id modulo the size. Negated: `finish_transfer` has the call. */
   int32_t signalled[SIGNALLED_SLOTS];
   uint32_t device_count, row_count, change_time_count;
   /* Added to the result of times(2), which time namespaces do not cover. */
@@ -109,13 +109,13 @@ static inline const ChangeTime *find_change_time(const Table *table, uint64_t re
  * What the kernel's counter of this kind lacks. When a child is reaped, the kernel credits its parent only with the time since the
  * restore, so the earlier time of each child that is gone is added too. It walks the tree without recursion, for the sake of entries.h.
  */
-static inline int64_t added_ticks(const Table *table, const Row *row, int kind, bool (*is_gone)(int pid)) {
+static inline int64_t added_ticks(const Table *table, const Row *row, int kind, bool (*is_gone)(const Row *row)) {
   int64_t ticks = row->ticks[kind];
   if (kind < CHILDREN_USER) return ticks;
   for (int at = row->first_child; at != NO_ROW;) {
     const Row *child = table->rows + at;
     at = NO_ROW;
-    if (is_gone(row_id(child))) {
+    if (is_gone(child)) {
       ticks += child->ticks[kind - CHILDREN_USER] + child->ticks[kind];
       at = child->first_child;
     }

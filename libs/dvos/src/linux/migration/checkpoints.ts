@@ -5,8 +5,9 @@ import { endingOfSignal, failedBy } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { leastLoaded, type NodeLoad } from '../../supervisor/primary/placement.js';
+import { UNCOMPARED_NOTICE } from '../../supervisor/primary/repeated-output.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { lossOf } from '../../supervisor/state/task-record.js';
+import { lossOf, type OutputMark } from '../../supervisor/state/task-record.js';
 import { Attempt, type AttemptDeps, notePinned } from './attempt.js';
 import type { Freeze } from './freeze.js';
 import { Restoration } from './restoration.js';
@@ -27,6 +28,12 @@ interface Schedule {
   failedRestores: number;
   /** By node, when it may be asked again to resume the task. */
   readonly refusals: Map<number, number>;
+}
+
+interface Saved {
+  /** When the task was frozen. */
+  readonly at: number;
+  readonly output: OutputMark;
 }
 
 type CheckpointDeps = Parts<
@@ -142,9 +149,10 @@ export class Checkpoints {
     this.#inUse.add(attempt.id);
     this.#periodic.add(attempt.id);
     try {
-      const at = await this.#save(task, attempt);
+      const saved = await this.#save(task, attempt);
       await attempt.call(index, 'checkpoint.store', {});
-      await this.#record(task, attempt, at);
+      await task.log.flush();
+      await this.#record(task, attempt, saved);
       Object.assign(schedule, { dueAt: Date.now() + everyMs, failure: undefined, failedRestores: 0 });
     } catch (error) {
       schedule.dueAt = Date.now() + Math.min(everyMs, RETRY_MS);
@@ -162,13 +170,14 @@ export class Checkpoints {
     }
   }
 
-  /** @returns when the task was frozen */
-  async #save(task: Task, attempt: Attempt): Promise<number> {
+  async #save(task: Task, attempt: Attempt): Promise<Saved> {
     await attempt.call(task.index, 'migration.prepare', { task: attempt.identity });
     const at = Date.now();
     let failure: unknown;
+    let output: OutputMark | undefined;
     try {
       await attempt.disconnect();
+      output = task.markOutput();
       await attempt.watch([task.index], attempt.call(task.index, 'checkpoint.save', {}));
     } catch (error) {
       failure = error;
@@ -182,15 +191,16 @@ export class Checkpoints {
       throw error;
     }
     if (failure !== undefined) throw failure;
-    return at;
+    return { at, output: output! };
   }
 
-  async #record(task: Task, attempt: Attempt, at: number): Promise<void> {
+  async #record(task: Task, attempt: Attempt, { at, output }: Saved): Promise<void> {
     attempt.requireCurrent();
     const { record } = task;
     const former = record.checkpoints!.last?.id ?? '';
+    const notices = record.checkpoints!.last?.output?.notices.filter(([, end]) => end > output.stderr) ?? [];
     this.#inUse.add(former);
-    record.checkpoints!.last = { id: attempt.id, at };
+    record.checkpoints!.last = { id: attempt.id, at, output: { ...output, notices } };
     record.checkpoints!.failures = undefined;
     record.pinned = undefined;
     await this.deps.table.save(task);
@@ -233,9 +243,13 @@ export class Checkpoints {
     const last = checkpoints!.last!;
     task.startAgainOn({ index, name });
     using restoration = new Restoration(deps, [task]);
-    const checkpoint = { stored: last.id, refusesChanges: !restart && !checkpoints!.isReleased };
+    const checkpoint = {
+      stored: last.id,
+      unchangedSinceMs: restart || checkpoints!.isReleased ? undefined : last.at,
+    };
     let wasTried = false;
     try {
+      const isCompared = await task.expectRepeat(last.output);
       await deps.table.save(task);
       await deps.freeze.outside(async () => {
         await restoration.hold({
@@ -247,6 +261,7 @@ export class Checkpoints {
             throw failure;
           },
         });
+        if (!isCompared) task.notice(UNCOMPARED_NOTICE);
         await restoration.release({
           onRunning: () => this.#resumed(task, last.at),
           onFailure: (_, error) => this.#resumeFailed(task, error, true),
@@ -301,7 +316,7 @@ export class Checkpoints {
       `process ${pid} is held after a failure (${record.lost}): ${reason}, so a resume could write results twice. ` +
       `\`${kill} CONT\` resumes it from ${at.toISOString()}, and \`${kill}\` ends it.`;
     Object.assign(record.checkpoints!, textFields('held', reason));
-    task.log.append('stderr', Buffer.from(`drvs: ${text}\n`));
+    task.notice(text);
     tasks.lose(task, lossOf(record));
     announce('process.migration-failed', task, text);
   }

@@ -84,7 +84,7 @@ const MigrationMethods = {
     params: Attempt.extend({
       stored: z.uuid(),
       isLate: z.boolean().optional(),
-      refusesChanges: z.boolean().optional(),
+      unchangedSinceMs: z.number().optional(),
     }),
     result: CheckpointServices['checkpoint.restore'].result.pick({ warning: true }),
   },

@@ -396,7 +396,7 @@ export class SliceMigration {
 
   #restore(
     attempt: Attempt,
-    options: { isLate?: boolean; refusesChanges?: boolean } = {},
+    options: { isLate?: boolean; unchangedSinceMs?: number } = {},
   ): Promise<{ awaitsLocks?: boolean; warning?: string }> {
     const { task, parents, isMove: defersLocks } = attempt;
     const ancestors = parents.map(stateOf);

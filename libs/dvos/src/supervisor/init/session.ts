@@ -251,8 +251,11 @@ export class InitSession {
     }
     this.#streams.repeatedBytes = Math.max(0, repeatedBytes - bytes.length);
     if (bytes.length > repeatedBytes) {
+      const { log } = this.handlers;
+      const formerEnd = log?.end;
       this.handlers.output(stream, bytes.subarray(repeatedBytes));
-      if (this.handlers.log) this.#link.hold(this.handlers.log.end);
+      // No write to the pool would release output that the log has left out.
+      if (log && log.end !== formerEnd) this.#link.hold(log.end);
     }
     this.#creditOutput();
   }

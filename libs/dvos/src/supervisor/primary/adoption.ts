@@ -51,11 +51,12 @@ export const joinHandlers = (
       log.end = Math.max(log.end, next);
       return log.end - next;
     }
-    if (record.outputBase !== log.end - offset) {
-      record.outputBase = log.end - offset;
+    const received = Math.max(offset, task.receivedBefore ?? 0);
+    if (record.outputBase !== log.end - received) {
+      record.outputBase = log.end - received;
       deps().table.saveLater(task);
     }
-    return 0;
+    return received - offset;
   },
 
   joined({ isStarted, inputOffset }) {

@@ -164,6 +164,7 @@ export class TaskSystem {
         if (this.parts.people.areSeveral && task.uid !== undefined && task.streams.acknowledged === null)
           this.#pacer.charge(task.uid, task, bytes);
       },
+      recordChanged: () => this.parts.table.saveLater(task),
       ...joinHandlers(() => this.parts, task),
       request: (fields, signal) => {
         if (fields[0] === 'login') return this.interactive.logins.serveTerminal(task, signal);

@@ -15,8 +15,9 @@ import type { OutputLog } from '../../processes/output-log.js';
 import type { StreamName } from '../../processes/segments.js';
 import type { Command } from '../init/command.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
-import type { TaskRecord } from '../state/task-record.js';
+import type { OutputMark, TaskRecord } from '../state/task-record.js';
 import type { Places } from './places.js';
+import { RepeatedOutput, UNCOMPARED_NOTICE } from './repeated-output.js';
 import { ScreenState, TaskScreen } from './task-screen.js';
 
 /** `lost`: it waits until no copy of it can be running, and then starts again; or it is suspended, or waits in the job queue. */
@@ -88,7 +89,7 @@ export interface TaskRequest
 export type TaskHandlers = Pick<
   InitHandlers,
   'exit' | 'violation' | 'request' | 'joined' | 'resumesOutput'
-> & { printed(bytes: number): void };
+> & { printed(bytes: number): void; recordChanged(): void };
 
 export class Task {
   state: TaskState;
@@ -126,6 +127,9 @@ export class Task {
   removed: Promise<void> = Promise.resolve();
   /** Why its program could not be executed, or 0; null until the init has tried. */
   execErrno: number | null = null;
+  /** Of an init that was restored from a periodic checkpoint: the bytes of its output that the log has from before. */
+  receivedBefore: number | undefined;
+  #repeat: RepeatedOutput | undefined;
   #isStopped: boolean;
   #sample: { atMs: number; cpuMs: number } | null = null;
 
@@ -150,6 +154,7 @@ export class Task {
       this.session.outputStored(log.storedEnd);
       this.pace();
     };
+    this.#abandonRepeat(live !== undefined);
     this.pace();
   }
 
@@ -241,8 +246,62 @@ export class Task {
     this.streams.inputOffset = null;
     this.streams.isOrphaned = false;
     this.record.outputBase = undefined;
+    this.receivedBefore = undefined;
+    this.#setRepeat(undefined);
     this.session = this.#newSession();
     this.pace();
+  }
+
+  /** While its init is disconnected for a periodic checkpoint. */
+  markOutput(): OutputMark {
+    const { log, record } = this;
+    const offsetOf = (stream: StreamName): number => this.#repeat?.offsetOf(stream) ?? log.end;
+    return {
+      stdout: offsetOf('stdout'),
+      stderr: offsetOf('stderr'),
+      received: record.outputBase === undefined ? undefined : log.end - record.outputBase,
+      notices: [],
+    };
+  }
+
+  /** Before a resume from a periodic checkpoint. @returns false if its output cannot be compared with the lost run's */
+  async expectRepeat(mark: OutputMark | undefined): Promise<boolean> {
+    const repeat = mark && (await RepeatedOutput.load(this.log, mark));
+    this.receivedBefore = mark?.received;
+    this.#setRepeat(repeat?.isComplete ? undefined : repeat);
+    return repeat !== undefined || this.log.end === 0;
+  }
+
+  /** Adds a line of DRVS's own to its standard error. */
+  notice(text: string): void {
+    const { log, record } = this;
+    const start = log.end;
+    log.append('stderr', Buffer.from(`drvs: ${text}\n`));
+    record.checkpoints?.last?.output?.notices.push([start, log.end]);
+    if (record.outputBase !== undefined) record.outputBase += log.end - start;
+    this.changes.notify();
+  }
+
+  #setRepeat(repeat: RepeatedOutput | undefined): void {
+    this.#repeat = repeat;
+    if (this.record.checkpoints) this.record.checkpoints.isRepeating = repeat && true;
+  }
+
+  /** The comparison does not pass to the next primary. */
+  #abandonRepeat(isRecordCurrent: boolean): void {
+    const { record } = this;
+    if (!record.checkpoints?.isRepeating || record.ending || record.lost !== undefined) return;
+    if (!isRecordCurrent) record.outputBase = undefined;
+    this.#setRepeat(undefined);
+    this.notice(UNCOMPARED_NOTICE);
+  }
+
+  /** @returns the bytes that the lost run has not printed already */
+  #withoutRepeat(repeat: RepeatedOutput, stream: StreamName, bytes: Uint8Array): Uint8Array {
+    const { fresh, notice } = repeat.compare(stream, bytes);
+    if (notice !== undefined) this.notice(notice);
+    if (this.record.outputBase !== undefined) this.record.outputBase += fresh.length - bytes.length;
+    return fresh;
   }
 
   /** @param screenBytes limits the earlier output of a console that is kept */
@@ -324,16 +383,26 @@ export class Task {
   }
 
   #newSession(state?: InitSessionState): InitSession {
-    const { printed, ...given } = this.handlersOf(this);
+    const { printed, recordChanged, ...given } = this.handlersOf(this);
     const handlers: InitHandlers = {
       ...given,
       log: this.record.console ? undefined : this.log,
       output: (stream, bytes) => {
+        const repeat = this.#repeat;
         if (this.record.console) this.screen?.append(bytes);
-        else this.#store(stream, bytes);
+        else this.#store(stream, repeat ? this.#withoutRepeat(repeat, stream, bytes) : bytes);
+        if (repeat?.isComplete) {
+          this.#setRepeat(undefined);
+          recordChanged();
+        }
         printed(bytes.length);
         this.pace();
         this.changes.notify();
+      },
+      exit: (ending) => {
+        for (const text of this.#repeat?.finalNotices() ?? []) this.notice(text);
+        this.#setRepeat(undefined);
+        given.exit(ending);
       },
       executed: (errno) => {
         this.execErrno = errno;

@@ -19,6 +19,18 @@ export const StoredCommand = z.object({
   terminals: z.array(z.enum(['stdin', 'stdout', 'stderr'])).optional(),
 });
 
+/** How far a task had printed at a periodic checkpoint (repeated-output.ts). */
+export const OutputMark = z.object({
+  /** In its log, the offsets from which each stream's text is later than the checkpoint. */
+  stdout: z.number(),
+  stderr: z.number(),
+  /** The bytes that had arrived from its init, by the init's own count. */
+  received: z.number().optional(),
+  /** The later ranges of the log that DRVS has written itself. */
+  notices: z.array(z.tuple([z.number(), z.number()])),
+});
+export type OutputMark = z.infer<typeof OutputMark>;
+
 /** A row of the task table, as it is stored. New fields must be optional, or the journal's version must change. */
 export const TaskRecord = z.object({
   pid: z.int().min(1),
@@ -58,7 +70,7 @@ export const TaskRecord = z.object({
   checkpoints: z
     .object({
       everySeconds: z.int(),
-      last: z.object({ id: z.uuid(), at: z.number() }).optional(),
+      last: z.object({ id: z.uuid(), at: z.number(), output: OutputMark.optional() }).optional(),
       /** The attempts since `last`, and why the latest failed. */
       failures: z
         .object({ count: z.int(), reason: z.string(), reasonText: LocalizableView.optional() })
@@ -68,6 +80,8 @@ export const TaskRecord = z.object({
       heldText: LocalizableView.optional(),
       /** Its owner has done so, for one resume. */
       isReleased: z.boolean().optional(),
+      /** It has resumed, and its output is being compared with the lost run's. A stored `outputBase` may be outdated meanwhile. */
+      isRepeating: z.boolean().optional(),
     })
     .optional(),
   /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */

@@ -21,6 +21,7 @@ import { peerAddresses } from '../../../host/network/external-peers.js';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import type { Task } from '../task.js';
+import { requireNoFragileTransfer } from './blocked-transfers.js';
 import {
   type Bundle,
   type CheckpointFolder,
@@ -87,6 +88,10 @@ type Options<S extends keyof typeof CheckpointServices> = Omit<
   'id' | 'task'
 >;
 
+type RestoreOptions = Pick<Options<'checkpoint.restore'>, 'defersLocks' | 'isLate' | 'unchangedSinceMs'> & {
+  isReverting?: boolean;
+};
+
 export class Checkpoints {
   readonly #queue = new KeyedQueue();
   /** By checkpoint, the task that is being restored from it. */
@@ -111,6 +116,7 @@ export class Checkpoints {
         this.host.siteFoldersOf(pid),
         this.host.homeOf(pid),
       );
+      await requireNoFragileTransfer(pids);
       const tcpPeers = peerAddresses(await tcpTableOf(pids[0]!));
       return { obstacle: null, holdsLocks: holdsSharedLock(files), tcpPeers };
     } catch (error) {
@@ -199,6 +205,7 @@ export class Checkpoints {
         await this.host.runtimeFor(this.host.homeOf(task.pid)),
       ];
       const parent = this.#sentParent(parentId);
+      await requireNoFragileTransfer(this.host.processesOf(task.pid));
       this.host.hideFreezer(task.pid);
       await this.#withinRoom(id, folder, () =>
         folder.preDump(runtime, this.host.containerOf(task.pid), parent),
@@ -222,6 +229,7 @@ export class Checkpoints {
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
         await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home);
+        await requireNoFragileTransfer(this.host.processesOf(task.pid));
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
@@ -461,7 +469,7 @@ export class Checkpoints {
     id: string,
     folder: CheckpointFolder,
     task: TaskIdentity,
-    { isReverting = false, defersLocks = false, isLate = false, refusesChanges = false },
+    { isReverting = false, defersLocks = false, isLate = false, unchangedSinceMs }: RestoreOptions,
   ): Promise<string | undefined> {
     const [files, processes] = [new RestoredFiles(this.host, folder), new SavedProcesses(folder)];
     const { site } = files.saved.home;
@@ -471,7 +479,7 @@ export class Checkpoints {
     if (!folder.hasBegun('restore')) {
       if (files.saved.home.account?.uid !== task.account?.uid)
         throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: it is of another account');
-      await files.beforeRestore(refusesChanges);
+      await files.beforeRestore(unchangedSinceMs);
       plan = processes.planRestore();
       const replacedMiB = Math.ceil(
         Math.min(files.saved.deleted.replacedBytes, MAX_COPIED_BYTES) / 1_048_576,

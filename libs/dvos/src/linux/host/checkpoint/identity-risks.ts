@@ -2,27 +2,23 @@
  * A restore gives a task new device numbers, start times and CPU clocks. The identity library hides that from the processes that use it.
  * This module finds the others, if the change could harm them.
  */
-import { readFile, readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type Localizable, msg } from '@drvs/contracts';
-import { IDENTITY_FOLDER } from '../identity-library.js';
+import { hasIdentityLibrary, IDENTITY_FOLDER } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
 import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
-import { fieldOf } from './proc-fields.js';
+import {
+  describeProcess,
+  describeProcesses,
+  injectionObstacle,
+  readProc,
+  type TaskProcess,
+} from './task-processes.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
 const COPIERS = new Set(['cp', 'mv', 'rsync']);
 /** They take a pid with another start time for another process. */
 const START_TIME_READERS = /\/(libjvm\.so|_psutil_linux\.)/;
-/** DRVS's own commands, which run from an unnamed copy (native/main.c). They depend on none of these values. */
-const OWN_PROGRAM = /^\/\.drvs\/bin\/drvs-init$|^\/dev\/shm\/(#\d+|\.drvs-).* \(deleted\)$/;
-/**
- * Go calls the kernel directly, even in a dynamic program. Its runtime catches SIGURG, SIGPROF and the signals from 35 on, which
- * shows without reading the program from a pool that may hang.
- */
-const GO_SIGNALS = 0xffff_fffc_0440_0000n;
-/** Only the loader maps the library's data. A static program gets its code alone, at a move (native/host/injection.c). */
-const LOADED_LIBRARY = new RegExp(` rw-p .* ${IDENTITY_FOLDER}/identity(-\\w+)?\\.so$`, 'm');
 const STANDARD_STREAM = /\/fd\/[012]$/;
 
 export interface IdentityChange {
@@ -34,17 +30,6 @@ export interface IdentityChange {
   readonly newInodes?: ReadonlySet<string>;
 }
 
-interface TaskProcess {
-  readonly pid: number;
-  readonly name: string;
-  readonly parent: number;
-  readonly maps: string;
-  readonly usesLibrary: boolean;
-}
-
-const read = (pid: number, file: string): Promise<string> =>
-  readFile(`/proc/${pid}/${file}`, 'utf8').catch(() => '');
-
 /**
  * @param pids of the host. Processes may end meanwhile.
  * @returns what could go wrong, for the first process that is at risk
@@ -53,8 +38,7 @@ export async function identityRisk(
   pids: readonly number[],
   change: IdentityChange,
 ): Promise<Localizable | undefined> {
-  const processes: TaskProcess[] = [];
-  for (const pid of pids) processes.push(...(await describe(pid)));
+  const processes = await describeProcesses(pids);
   for (const each of processes) {
     const hasChildren = processes.some(({ parent }) => parent === each.pid);
     const risk = await riskOf(each, hasChildren, change);
@@ -63,18 +47,31 @@ export async function identityRisk(
   return undefined;
 }
 
-/** @returns nothing for a process that has ended, or that is DRVS's own */
-async function describe(pid: number): Promise<TaskProcess[]> {
-  const [status, maps, program] = await Promise.all([
-    read(pid, 'status'),
-    read(pid, 'maps'),
-    readlink(`/proc/${pid}/exe`).catch(() => ''),
-  ]);
-  if (status === '' || maps === '' || OWN_PROGRAM.test(program)) return [];
-  const isGo = (BigInt(`0x${fieldOf(status, 'SigCgt')}`) & GO_SIGNALS) === GO_SIGNALS;
-  const usesLibrary = LOADED_LIBRARY.test(maps) && !isGo;
-  return [{ pid, name: fieldOf(status, 'Name'), parent: Number(fieldOf(status, 'PPid')), maps, usesLibrary }];
+/**
+ * For a stopped task. A process that bypasses the library keeps its CPU time only through patches (native/host/clock-patches.c).
+ * @param pids of the host
+ */
+export async function cpuTimeRisk(pids: readonly number[]): Promise<Localizable | undefined> {
+  if (!hasIdentityLibrary(pids)) return undefined;
+  for (const each of await describeProcesses(pids)) {
+    const cause = each.usesLibrary || isStarting(each) ? undefined : await injectionObstacle(each);
+    if (cause !== undefined) return cpuTimeLoss(each.name, cause);
+  }
+  return undefined;
 }
+
+/** @param facts of the dump, which has searched the code of such processes */
+export async function unpatchableRisk(facts: Record<string, string>): Promise<Localizable | undefined> {
+  const found = await (facts['#unpatchable'] ? describeProcess(Number(facts['#unpatchable'])) : undefined);
+  return found && cpuTimeLoss(found.name, msg`it reads that in code which cannot be patched`);
+}
+
+const cpuTimeLoss = (name: string, cause: Localizable): Localizable =>
+  msg`its program ${name} would count its CPU time from zero again, because ${cause}`;
+
+/** glibc's loader has not yet mapped the library, which it does before the C library. */
+const isStarting = ({ maps }: TaskProcess): boolean =>
+  /\/ld-(linux|2\.)/.test(maps) && !/\/libc[.-]/.test(maps);
 
 async function riskOf(
   { pid, name, maps, usesLibrary }: TaskProcess,
@@ -91,12 +88,12 @@ async function riskOf(
   const file = await rememberedFile(pid, isRenumbered);
   if (file)
     return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
-  const [program = '', applet = ''] = (await read(pid, 'cmdline')).split('\0');
+  const [program = '', applet = ''] = (await readProc(pid, 'cmdline')).split('\0');
   if (COPIERS.has(name) || COPIERS.has(basename(program) === 'busybox' ? applet : basename(program)))
     return msg`its program ${name} is copying files, and may skip those with a new device number`;
   if (hasChildren && START_TIME_READERS.test(maps))
     return msg`its program ${name} may not recognize its child processes by their new start times`;
-  if (!isTranslated && /^Max cpu time +\d/m.test(await read(pid, 'limits')))
+  if (!isTranslated && /^Max cpu time +\d/m.test(await readProc(pid, 'limits')))
     return msg`its program ${name} has a CPU time limit, which counts from zero after a restore`;
   return undefined;
 }

@@ -27,6 +27,12 @@ export async function poolTime(poolFolder: string): Promise<string> {
   return output.trim();
 }
 
+/** For a checkpoint that has not recorded the pool's time: what that was at `atMs` of the nodes' clocks, or slightly less. */
+export async function poolTimeAt(poolFolder: string, atMs: number): Promise<string> {
+  const now = Number(await poolTime(poolFolder));
+  return (now - (Date.now() - atMs) / 1_000).toFixed(3);
+}
+
 /**
  * @param since from `poolTime`
  * @param siteFolders those that the task can write

@@ -14,8 +14,8 @@ import { replayEvents } from './file-watches.js';
 import { type Home, viewOf } from './home-commands.js';
 import { HomeProgramCopies } from './home-programs.js';
 import { HostFileCopies } from './host-files.js';
-import { identityRisk } from './identity-risks.js';
-import { requireUnchanged } from './later-changes.js';
+import { cpuTimeRisk, identityRisk } from './identity-risks.js';
+import { poolTimeAt, requireUnchanged } from './later-changes.js';
 import { pinnedError, watchObstacle } from './obstacles.js';
 import { isInAny, isInHome, openFilesOf } from './open-files.js';
 import { isRepairing } from './repairs.js';
@@ -43,7 +43,7 @@ export class RestoredFiles {
   }
 
   /** Edits the checkpoint for this node. */
-  async beforeRestore(refusesChanges = false): Promise<void> {
+  async beforeRestore(unchangedSinceMs?: number): Promise<void> {
     const { sharedMemory, ranOnAt } = this.saved.findings ?? {};
     if (sharedMemory !== undefined && !this.saved.isPoolLocal) throw pinnedError(sharedMemory);
     // A source that takes its task back has nothing outdated, and must not fail here.
@@ -58,8 +58,10 @@ export class RestoredFiles {
           );
         await this.#dropCachedNames(path);
       }
-      if (refusesChanges && ranOnAt !== undefined)
-        await requireUnchanged(this.saved.home, ranOnAt, writablePathsOf(this.saved.siteFolders));
+      if (unchangedSinceMs !== undefined) {
+        const since = ranOnAt ?? (await poolTimeAt(this.home.poolFolder, unchangedSinceMs));
+        await requireUnchanged(this.saved.home, since, writablePathsOf(this.saved.siteFolders));
+      }
       await new HomeProgramCopies(this.saved).useChanged();
     }
     await new HostFileCopies(this.folder).useDiffering();
@@ -168,13 +170,15 @@ export class RestoredFiles {
   }
 
   /** After `verify`: how the new device numbers, start times and CPU clocks could harm the restored task. */
-  identityRisk(): Promise<Localizable | undefined> {
+  async identityRisk(): Promise<Localizable | undefined> {
     const facts = this.folder.factsOf('restore') ?? {};
-    return identityRisk(hostPidsOf(facts), {
+    const pids = hostPidsOf(facts);
+    const risk = await identityRisk(pids, {
       isTranslated: '#restores' in facts && !('#renumbered' in facts),
       newInodes: this.#newInodes,
       isRenumbered: (path) => !this.#onSameDevice.has(path),
     });
+    return risk ?? cpuTimeRisk(pids);
   }
 
   #noteNumbers(saved: readonly SavedFile[], restored: readonly SavedFile[]): void {

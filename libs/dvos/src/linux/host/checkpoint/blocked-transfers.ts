@@ -1,0 +1,96 @@
+/**
+ * A stop ends a blocked call that has transferred part of its data. The identity library finishes most such calls
+ * (native/identity/transfers.c). This module finds the others before the task is stopped, since the stop itself does the harm.
+ */
+import { open, readdir, readlink } from 'node:fs/promises';
+import { msg } from '@drvs/contracts';
+import { pinnedError } from './obstacles.js';
+import { fieldOf } from './proc-fields.js';
+import { describeProcess, injectionObstacle, readProc, type TaskProcess } from './task-processes.js';
+
+/** By name, the call's numbers on x86-64 and on arm64, and the position of its socket flags among its arguments. */
+const CALLS = {
+  write: { x64: 1, arm64: 64 },
+  writev: { x64: 20, arm64: 66 },
+  pwritev2: { x64: 328, arm64: 287 },
+  sendfile: { x64: 40, arm64: 71 },
+  splice: { x64: 275, arm64: 76 },
+  sendto: { x64: 44, arm64: 206, flagsAt: 3 },
+  sendmsg: { x64: 46, arm64: 211, flagsAt: 2 },
+  sendmmsg: { x64: 307, arm64: 269, flagsAt: 3 },
+  recvfrom: { x64: 45, arm64: 207, flagsAt: 3 },
+  recvmsg: { x64: 47, arm64: 212, flagsAt: 2 },
+  recvmmsg: { x64: 299, arm64: 243, flagsAt: 3 },
+} as const;
+const CALLS_BY_NUMBER = new Map(
+  Object.entries(CALLS).map(([name, call]) => [
+    String(process.arch === 'x64' ? call.x64 : call.arm64),
+    { name: name as keyof typeof CALLS, flagsAt: 'flagsAt' in call ? call.flagsAt : undefined },
+  ]),
+);
+const MSG_WAITALL = 0x100;
+const MSG_WAITFORONE = 0x1_0000;
+/** Those of `finish_pieces`: MSG_EOR, MSG_WAITALL, MSG_NOSIGNAL, MSG_MORE and MSG_CMSG_CLOEXEC. */
+const FINISHED_FLAGS = 0x80 | MSG_WAITALL | 0x4000 | 0x8000 | 0x4000_0000;
+/** A pipe takes a write of this size whole. */
+const PIPE_BUF = 4_096;
+/** Of `msg_control` in `struct msghdr`. */
+const CONTROL_OFFSET = 32n;
+
+interface Call {
+  readonly name: keyof typeof CALLS;
+  readonly args: readonly bigint[];
+  readonly flags: number;
+}
+
+/**
+ * A call that begins after this check is not seen.
+ * @param pids of the host
+ * @throws DrvsError with `details.pinned`
+ */
+export async function requireNoFragileTransfer(pids: readonly number[]): Promise<void> {
+  for (const pid of pids) {
+    for (const thread of await readdir(`/proc/${pid}/task`).catch(() => [])) {
+      const call = await callOf(pid, thread);
+      const caller = call && (await mayBePartial(pid, call)) ? await describeProcess(pid) : undefined;
+      if (!call || !caller || (await isFinished(caller, call))) continue;
+      // A wait for a disk is not interrupted.
+      if (fieldOf(await readProc(pid, `task/${thread}/status`), 'State').startsWith('S'))
+        throw pinnedError(
+          msg`its program ${caller.name} waits in ${call.name}, which a pause could cut short; it can move once that call has returned`,
+        );
+    }
+  }
+}
+
+async function callOf(pid: number, thread: string): Promise<Call | undefined> {
+  const [number = '', ...values] = (await readProc(pid, `task/${thread}/syscall`)).trim().split(' ');
+  const call = CALLS_BY_NUMBER.get(number);
+  if (call === undefined) return undefined;
+  const args = values.map(BigInt);
+  const flags = call.flagsAt === undefined ? 0 : Number(BigInt.asIntN(32, args[call.flagsAt]!));
+  return { name: call.name, args, flags };
+}
+
+async function mayBePartial(pid: number, { name, args, flags }: Call): Promise<boolean> {
+  if (name === 'recvfrom' || name === 'recvmsg') return (flags & MSG_WAITALL) !== 0;
+  if (name === 'recvmmsg') return (flags & MSG_WAITALL) !== 0 || (!(flags & MSG_WAITFORONE) && args[2]! > 1);
+  if (name !== 'write' || args[2]! > PIPE_BUF) return true;
+  return !(await readlink(`/proc/${pid}/fd/${args[0]}`).catch(() => '')).startsWith('pipe:');
+}
+
+async function isFinished(caller: TaskProcess, { name, args, flags }: Call): Promise<boolean> {
+  if (name === 'sendmmsg' || name === 'recvmmsg' || name === 'pwritev2' || flags & ~FINISHED_FLAGS)
+    return false;
+  if (name === 'recvmsg' && (await isPointerSet(caller.pid, args[1]! + CONTROL_OFFSET))) return false;
+  // Its wrapper needs no injection.
+  if (name === 'write' && caller.usesLibrary && process.arch === 'x64') return true;
+  return (await injectionObstacle(caller)) === undefined;
+}
+
+async function isPointerSet(pid: number, address: bigint): Promise<boolean> {
+  await using memory = await open(`/proc/${pid}/mem`).catch(() => undefined);
+  const pointer = Buffer.alloc(8);
+  await memory?.read(pointer, 0, pointer.length, Number(address)).catch(() => undefined);
+  return pointer.readBigUInt64LE() !== 0n;
+}
