@@ -2,26 +2,11 @@
 import { DrvsError, environmentPrefix, msg } from '@drvs/contracts';
 import { environmentsOf, type SoftwareSpec } from '../supervisor/primary/software-environment.js';
 import type { TaskTable } from '../supervisor/primary/task-table.js';
-import { JobError } from './jobs/job-error.js';
 import type { Submission } from './jobs/job-record.js';
 import type { JobTable } from './jobs/job-table.js';
-import { type SlurmCommand, SUCCESS } from './slurm/invocation.js';
 
-const offers = (spec: SoftwareSpec | undefined, name: string): boolean =>
+export const offers = (spec: SoftwareSpec | undefined, name: string): boolean =>
   environmentsOf(spec).some((each) => each.name === name);
-
-/** `drvs-activate NAME`, which `conda` and `module` run. The task counts until it ends, since its programs may outlive the shell. */
-export const noteActivation: SlurmCommand = async (deps, { pid, args: [name = ''] }) => {
-  if (!offers(deps.spec().linux, name))
-    throw new JobError(`this DRVM has no environment ${name.slice(0, 100)}. See \`conda env list\`.`, {
-      prefix: 'drvs: ',
-    });
-  const task = deps.table.known(pid);
-  if (task.record.activated?.includes(name)) return SUCCESS;
-  task.record.activated = [...(task.record.activated ?? []), name];
-  deps.table.saveLater(task);
-  return SUCCESS;
-};
 
 /** The environments that a new job inherits with its submitter's variables. A module of Lmod sets only conda's. */
 export function inheritedEnvironments(

@@ -5,6 +5,7 @@ import { findInTenants } from '../../identity/tenants/tenant-names.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { newId } from '../../platform/database/new-id.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { noteDeparture } from '../state/environment-departures.js';
 
 type NewVersion = Omit<Prisma.EnvironmentVersionCreateManyInput, 'environmentId' | 'number'> & {
   sizeBytes: number;
@@ -31,21 +32,9 @@ export const environmentRepository = {
 
   /** Their running and suspended tasks keep the former environment, so that is noted. */
   async assign(tx: Transaction, drvmIds: readonly string[], name: string | null): Promise<void> {
-    await tx.$executeRaw`INSERT INTO environment_departure (environment_id, drvm_id, stops)
-      SELECT e.id, d.id, d.stops FROM drvm d JOIN environment e ON e.tenant_id = d.tenant_id AND e.name = d.environment
-      WHERE d.id = ANY(${drvmIds}::uuid[]) AND d.environment IS DISTINCT FROM ${name}::text
-        AND (d.wanted_state = 'running' OR d.suspended_at IS NOT NULL)
-      ON CONFLICT (drvm_id, environment_id) DO UPDATE SET stops = excluded.stops`;
+    await noteDeparture(tx, drvmIds, name);
     await drvmRepository.setEnvironment(tx, drvmIds, name);
     for (const id of drvmIds) await sliceRepository.renewSpecsOfDrvm(tx, id);
-  },
-
-  /** Notes the environments that the saved tasks of a DRVM have activated. No primary can tell while it is suspended. */
-  async noteSuspended(tx: Transaction, drvmId: string, names: readonly string[]): Promise<void> {
-    await tx.$executeRaw`INSERT INTO environment_departure (environment_id, drvm_id, stops)
-      SELECT e.id, d.id, d.stops FROM drvm d JOIN environment e ON e.tenant_id = d.tenant_id
-      WHERE d.id = ${drvmId}::uuid AND e.name = ANY(${names}::text[])
-      ON CONFLICT (drvm_id, environment_id) DO UPDATE SET stops = excluded.stops`;
   },
 
   async remove(tx: Transaction, id: string): Promise<void> {

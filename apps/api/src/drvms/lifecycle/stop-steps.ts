@@ -7,9 +7,9 @@ import { type PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { environmentRepository } from '../environments/environment.repository.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { noteSuspended } from '../state/environment-departures.js';
 import { deletePoolFolder } from '../state/pool-folder.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { recordDeletion } from '../state/tombstones.js';
@@ -50,8 +50,7 @@ export class StopSteps {
       output: saved ?? {},
       settle: async (tx) => {
         await drvmRepository.revise(tx, context.drvmId, { wantedState: 'stopped', suspendedAt: new Date() });
-        if (saved?.environments)
-          await environmentRepository.noteSuspended(tx, context.drvmId, saved.environments);
+        if (saved?.environments) await noteSuspended(tx, context.drvmId, saved.environments);
       },
     };
   }

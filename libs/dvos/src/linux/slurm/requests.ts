@@ -3,11 +3,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
-import { noteActivation } from '../activated-environments.js';
 import { apptainer, runSif } from '../apptainer/command.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
+import { noteActivation } from './activate.js';
 import { sprio, sshare } from './fair-share.js';
 import { Question, readInvocation } from './guest-request.js';
 import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';

@@ -15,7 +15,7 @@ export const BASH_SETUP = '/etc/drvs/bash-env.sh';
 
 export type SoftwareSpec = Pick<LinuxSpec, 'environment' | 'otherEnvironments'>;
 
-/** Reports the activation of an environment to the primary (linux/activated-environments.ts). */
+/** Reports the activation of an environment to the primary (linux/slurm/activate.ts). */
 export const ACTIVATE_PROGRAM = '/.drvs/bin/drvs-activate';
 
 /** Those that a shell can activate. */
