@@ -16,7 +16,6 @@ export const PLAN_KINDS = [
   'evacuate',
   'undo',
 ] as const;
-export type PlanKindName = (typeof PLAN_KINDS)[number];
 
 /** What a restore does with the slices that left the node: move them back, leave them, or run a balance. */
 export const RESTORE_MODES = ['return', 'stay', 'rebalance'] as const;

@@ -45,11 +45,9 @@ export class DurableLog {
   #inFlight: { operations: StorageOperation[]; sequence: number; length: number } | null = null;
   #isBusy = false;
   #isOutOfRoom = false;
-  readonly #isVolatile: boolean;
 
   constructor(group: number, recovered: RecoveredLog) {
     this.#group = group;
-    this.#isVolatile = recovered.isVolatile === true;
     this.#number = recovered.number;
     this.#writer = new RecordWriter(recovered.chain, recovered.length);
     if (recovered.isFresh) {
@@ -96,11 +94,6 @@ export class DurableLog {
   #nextGroup(): { operations: StorageOperation[]; sequence: number; length: number } | null {
     const first = this.#waiting[0];
     if (first === undefined) return null;
-    if (this.#isVolatile) {
-      const { sequence } = this.#waiting.pop()!;
-      this.#waiting.length = 0;
-      return { operations: [], sequence, length: 0 };
-    }
     if (first.snapshot !== null) return this.#newFile(this.#waiting.shift()!);
     const at = this.#writer.length;
     let sequence = 0;
@@ -147,8 +140,6 @@ export interface RecoveredLog {
   readonly state: RaftState;
   /** Nothing had been stored before. */
   readonly isFresh: boolean;
-  /** There is no disk: what is persisted is only in memory, and nothing is to be done for it. */
-  readonly isVolatile?: boolean;
   readonly number: number;
   readonly length: number;
   readonly chain: number;

@@ -8,7 +8,6 @@ export class RaftLog {
   #entries: LogEntry[];
   #baseIndex: number;
   #baseTerm: number;
-  #bytes = 0;
 
   constructor(baseIndex: number, baseTerm: number, entries: readonly LogEntry[]) {
     this.#baseIndex = baseIndex;
@@ -29,11 +28,6 @@ export class RaftLog {
     return this.#entries.at(-1)?.term ?? this.#baseTerm;
   }
 
-  /** Data and headers of the entries held. */
-  get bytes(): number {
-    return this.#bytes;
-  }
-
   /** Undefined: not here, either compacted or not yet written. */
   termAt(index: number): number | undefined {
     if (index === this.#baseIndex) return this.#baseTerm;
@@ -51,20 +45,18 @@ export class RaftLog {
       );
     }
     this.#entries.push(entry);
-    this.#bytes += sizeOf(entry);
   }
 
   /** Drops `from` and all after it. */
   truncateFrom(from: number): void {
-    for (const entry of this.#entries.splice(Math.max(0, from - this.#baseIndex - 1)))
-      this.#bytes -= sizeOf(entry);
+    this.#entries.splice(Math.max(0, from - this.#baseIndex - 1));
   }
 
   /** Forgets entries up to `index`. */
   compactTo(index: number): void {
     const term = this.termAt(index);
     if (term === undefined) throw new Error(`entry ${index} is not in the log`);
-    for (const entry of this.#entries.splice(0, index - this.#baseIndex)) this.#bytes -= sizeOf(entry);
+    this.#entries.splice(0, index - this.#baseIndex);
     this.#baseIndex = index;
     this.#baseTerm = term;
   }
@@ -72,7 +64,6 @@ export class RaftLog {
   /** Nothing is left but the base. */
   reset(baseIndex: number, baseTerm: number): void {
     this.#entries = [];
-    this.#bytes = 0;
     this.#baseIndex = baseIndex;
     this.#baseTerm = baseTerm;
   }

@@ -313,11 +313,6 @@ export class Raft {
     return this.#log.lastIndex;
   }
 
-  /** Bytes of the entries in memory, the measure for when to compact. */
-  get logBytes(): number {
-    return this.#log.bytes;
-  }
-
   get snapshotIndex(): number {
     return this.#snapshot.index;
   }

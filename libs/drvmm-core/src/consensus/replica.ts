@@ -53,7 +53,7 @@ export interface ReplicaOptions extends Omit<RaftOptions, 'state'> {
   readonly group: number;
   readonly recovered: RecoveredLog;
   readonly machine: StateMachine;
-  /** The log is compacted when its entries take more than this. Default: 16 MiB, much less of one in memory only. */
+  /** The log is compacted when its entries take more than this. Default: 16 MiB. */
   readonly compactAfterBytes?: number;
   /** Sees every effect of Raft before it is carried out: for audits and counters. */
   readonly observe?: (effect: RaftEffect) => void;
@@ -62,9 +62,6 @@ export interface ReplicaOptions extends Omit<RaftOptions, 'state'> {
 }
 
 const COMPACT_AFTER_BYTES = 16 * 1024 * 1024;
-/** Of a log in memory only: a snapshot writes no disk there, and entries that are kept are work for the garbage collector. */
-const COMPACT_AFTER_BYTES_IN_MEMORY = 128 * 1024;
-const TRAILING_ENTRIES_IN_MEMORY = 1_024;
 const EMPTY = new Uint8Array(0);
 
 export class Replica {
@@ -73,7 +70,6 @@ export class Replica {
   readonly #machine: StateMachine;
   readonly #raft: Raft;
   readonly #log: DurableLog;
-  readonly #isVolatile: boolean;
   readonly #compactAfterBytes: number;
   readonly #observe: (effect: RaftEffect) => void;
   #effects: ReplicaEffect[] = [];
@@ -82,7 +78,6 @@ export class Replica {
   readonly #proposals = new SlidingMap<{ id: number; term: number }>();
   readonly #questions = new Map<number, Uint8Array>();
   #bytesSinceSnapshot = 0;
-  #snapshotBytes = 0;
   #appliedIndex: number;
   damagedFrames = 0;
 
@@ -92,9 +87,7 @@ export class Replica {
     this.#group = options.group;
     this.#machine = machine;
     this.#nowMs = options.nowMs;
-    this.#isVolatile = recovered.isVolatile === true;
-    this.#compactAfterBytes =
-      options.compactAfterBytes ?? (this.#isVolatile ? COMPACT_AFTER_BYTES_IN_MEMORY : COMPACT_AFTER_BYTES);
+    this.#compactAfterBytes = options.compactAfterBytes ?? COMPACT_AFTER_BYTES;
     this.#observe = options.observe ?? (() => undefined);
     const raftOptions: RaftOptions = {
       id: options.id,
@@ -102,7 +95,7 @@ export class Replica {
       timing: options.timing,
       random: options.random,
       nowMs: options.nowMs,
-      trailingEntries: options.trailingEntries ?? (this.#isVolatile ? TRAILING_ENTRIES_IN_MEMORY : undefined),
+      trailingEntries: options.trailingEntries,
       appendBytes: options.appendBytes,
     };
     this.#raft = options.createRaft?.(raftOptions) ?? new Raft(raftOptions);
@@ -247,19 +240,13 @@ export class Replica {
 
   #compact(): void {
     if (this.#bytesSinceSnapshot <= this.#compactAfterBytes) return;
-    // So that a large state is not copied for every few commands.
-    if (this.#isVolatile && this.#bytesSinceSnapshot <= this.#snapshotBytes) return;
     this.#bytesSinceSnapshot = 0;
     const data = this.#machine.snapshot();
-    this.#snapshotBytes = data.length;
     this.#drive({ kind: 'compact', index: this.#appliedIndex, data });
   }
 
   #store(): void {
-    let operations = this.#log.next();
-    // Without a disk there is nothing to wait for.
-    for (; operations?.length === 0; operations = this.#log.next())
-      this.#drive({ kind: 'persisted', sequence: this.#log.completed() });
+    const operations = this.#log.next();
     if (operations !== null) this.#effects.push({ kind: 'storage', operations });
   }
 }

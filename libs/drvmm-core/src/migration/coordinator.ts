@@ -156,10 +156,6 @@ export class MigrationCoordinator {
     return this.#byEndpoint.get(endpoint)?.outcome === null;
   }
 
-  stateOf(id: number): MigrationState | undefined {
-    return this.#inFlight.get(id)?.state;
-  }
-
   /**
    * Begins a migration, or joins the one that the request key has begun.
    * @throws DrvsError MigrationUnderWay, StateConflict, InvalidInput, NodeUnreachable, TooManyRequests.
