@@ -14,7 +14,8 @@ const checks = {
   'types of the portal': [process.execPath, tsc, '-p', 'apps/portal/tsconfig.json', '--noEmit'],
   'lint and format': [bin('biome'), 'ci', '--diagnostic-level=error', '.'],
   'import directions': [bin('depcruise'), '--config', '.dependency-cruiser.mjs', 'apps', 'libs', 'test'],
-  'dead code': [bin('knip'), '--no-progress'],
+  // Without the paths of this tsconfig, a test's import of a library resolves to its dist/, and counts as no use.
+  'dead code': [bin('knip'), '--no-progress', '--tsConfig', 'tsconfig.json'],
   'promises of the API': [process.execPath, 'scripts/check-api.mjs'],
 };
 
