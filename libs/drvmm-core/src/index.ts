@@ -1,6 +1,6 @@
 export { crc32c } from './codec/crc32c.js';
 export { ConsensusNode, NotLeader } from './consensus/consensus-node.js';
-export { DurableLog, type RecoveredLog, type StorageOperation } from './consensus/durable-log.js';
+export { DurableLog, type StorageOperation } from './consensus/durable-log.js';
 export type { LogEntry, ReplicaId } from './consensus/log-entry.js';
 export { RecordReader } from './consensus/log-record.js';
 export { Raft, type RaftOptions } from './consensus/raft.js';
@@ -23,7 +23,7 @@ export {
   MAX_HOLDS_PER_PROCESS,
 } from './coordination/lock-service.js';
 export type { BlockDevice } from './devices/block-device.js';
-export { DeviceBackEnd, type DeviceHost } from './devices/device-back-end.js';
+export { DeviceBackEnd } from './devices/device-back-end.js';
 export {
   DEV_ANNOUNCE,
   DEV_FLUSH,
@@ -44,7 +44,6 @@ export {
   type DeviceContacts,
   type DeviceMoveProgress,
   DeviceRegistry,
-  type DeviceRegistryHost,
   DevicesHandover,
   FIRST_ATTACHED_DEVICE,
 } from './devices/device-registry.js';
@@ -52,13 +51,10 @@ export { DiskBackEnd } from './devices/disk-back-end.js';
 export type { DiskRequest } from './devices/disk-transfers.js';
 export * from './ipc/endpoint.js';
 export * from './ipc/errors.js';
-export { IpcKernel, type IpcKernelOptions } from './ipc/kernel.js';
+export { IpcKernel } from './ipc/kernel.js';
 export * from './ipc/message.js';
 export * from './ipc/owner.js';
-export type { IpcCounters } from './ipc/parts.js';
-export type { IpcNetwork } from './ipc/places.js';
 export * from './ipc/privileges.js';
-export { ProcessStateInvalid } from './ipc/process-state.js';
 export { restoredState, type SavedCalls, savedCallsOf } from './ipc/restored-state.js';
 export type { MemberUpdate } from './membership/membership-frame.js';
 export { type Member, Swim } from './membership/swim.js';
@@ -77,7 +73,6 @@ export {
   readReplicaSetConfig,
 } from './replication/replica-set-config.js';
 export { DecayingAverage } from './sensing/decaying-average.js';
-export { type KnownLoad, LoadBoard, type NodeLoad } from './sensing/load-board.js';
 export { EPISODE_CORES, type EpisodeCores } from './simulation/episode.js';
 export { FAULT_KINDS, type FaultKind } from './simulation/faults.js';
 export type { GroupParts } from './simulation/group-simulation.js';
@@ -92,14 +87,8 @@ export {
 export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './simulation/sync-service.js';
 export { World } from './simulation/world.js';
 export { SyncMachine } from './sync/sync-machine.js';
-export {
-  GateMode,
-  MAX_LEASE_MS,
-  type SyncOperation,
-  type SyncResult,
-  SyncStatus,
-} from './sync/sync-operation.js';
+export { GateMode, type SyncResult } from './sync/sync-operation.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';
 export { createTransport } from './transport/tls-transport.js';
 export { TokenBucket } from './transport/token-bucket.js';
-export type { Transport, TransportEvents, TransportOptions } from './transport/transport.js';
+export type { Transport } from './transport/transport.js';

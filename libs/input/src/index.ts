@@ -1,6 +1,5 @@
 /** Parsers for what people type. This entry has no dependencies; `@drvs/input/files` and `@drvs/input/tables` read files. */
 export {
-  type AmountOptions,
   parseCpu,
   parseDiskGiB,
   parseDiskMiB,

@@ -1,5 +1,5 @@
 export { planBalance, planMending } from './balance/balance.js';
-export { type ConsolidateInput, planConsolidation } from './consolidate/consolidate.js';
+export { planConsolidation } from './consolidate/consolidate.js';
 export { partForTasks } from './drain/divide-slice.js';
 export { planDrain } from './drain/drain.js';
 export { planEvacuation } from './evacuate/evacuate.js';
@@ -16,7 +16,7 @@ export { type QueueState, type RunningJob, shareOf, type WaitingJob } from './jo
 export { type JobPart, type NodeAmounts, occupy, type PlaceRequest, placeJob } from './jobs/place-job.js';
 export { type Schedule, scheduleJobs } from './jobs/schedule-jobs.js';
 export type { DrainMeasures } from './parking/park.js';
-export type { CandidateScores, CandidateSet } from './placement/candidate-search.js';
+export type { CandidateSet } from './placement/candidate-search.js';
 export { listCandidates, MAX_CANDIDATES } from './placement/candidates.js';
 export {
   alikeTraitsOf,
@@ -28,34 +28,26 @@ export {
 export { placeDrvm } from './placement/placement.js';
 export * from './placement/placement-request.js';
 export { requirePoolRoom, withDiskFor } from './placement/pool-room.js';
-export type { NearestRequest, PlacementRefusal } from './placement/refusal.js';
+export type { PlacementRefusal } from './placement/refusal.js';
 export { ClusterState } from './plan/cluster-state.js';
 export type { PlanInput } from './plan/complete-plan.js';
 export { learnPauseCost, type ObservedMove } from './plan/learned-cost.js';
-export { type MigrationCost, migrationCost, modelFor } from './plan/migration-cost.js';
+export { migrationCost, modelFor } from './plan/migration-cost.js';
 export { type PhaseLimits, phasesOfSteps } from './plan/phases.js';
-export type { Plan, PlanKind, PlanStep, Rejection } from './plan/plan.js';
-export { adviceFor, type RejectionRule as PlanRule, type StepReason, wordsFor } from './plan/reasons.js';
+export type { Plan, PlanStep } from './plan/plan.js';
+export { adviceFor, wordsFor } from './plan/reasons.js';
 export { scoreOf } from './plan/score.js';
 export { DEFAULT_POLICY, type PlannerPolicy, plannerPolicy } from './planner-policy.js';
-export { planWake, type WakeInput } from './power/wake.js';
-export { type DemandHour, type ExpectedHour, expectedDemand, mostWithin } from './power/week-forecast.js';
+export { planWake } from './power/wake.js';
+export { type ExpectedHour, expectedDemand, mostWithin } from './power/week-forecast.js';
 export * from './reallocate/lending.js';
 export { planReallocation } from './reallocate/reallocate.js';
 export * from './resize/memory-shift.js';
 export * from './resize/resize.js';
 export type { Departure } from './restore/bring-back.js';
 export { planRestore, type RestoreMode } from './restore/restore.js';
-export {
-  type DominantShare,
-  dominantShare,
-  fairOrder,
-  type ShareHolder,
-  type WaitingDemand,
-} from './shares/fair-order.js';
-export type { ContenderName } from './simulation/contenders.js';
-export { type DayOptions, type DayReport, simulateDay } from './simulation/day.js';
-export type { TraceFormatName } from './simulation/trace/trace-format.js';
+export { dominantShare, fairOrder, type WaitingDemand } from './shares/fair-order.js';
+export { type DayReport, simulateDay } from './simulation/day.js';
 export {
   TRACE_FORMATS,
   type Trace,
@@ -71,7 +63,6 @@ export type {
   NodeRecord,
   Parking,
   PowerModel,
-  ProcessRecord,
   SliceRecord,
 } from './snapshot/cluster-snapshot.js';
 export { Ledger } from './snapshot/ledger.js';

@@ -1,5 +1,5 @@
 /** Time limits, polling and serial queues, for every process that runs on the host's clock. */
-export { Deadline, type PollOptions, poll, pollIntervalMs, unlessAborted, within } from './deadline.js';
+export { Deadline, poll, pollIntervalMs, unlessAborted, within } from './deadline.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { Semaphore } from './semaphore.js';
 export { KeyedQueue, SerialQueue } from './serial-queue.js';
