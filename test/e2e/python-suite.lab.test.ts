@@ -12,7 +12,7 @@ const ALL_MODULES = `epoll fcntl fileio file_eintr fork1 glob io mailbox mmap op
 const MODULES = (process.env.PYTHON_MODULES ?? ALL_MODULES).split(/[\s,]+/);
 /** The moves are spread over the time that the undisturbed run took. */
 const MOVES = Number(process.env.PYTHON_MOVES ?? 10);
-/** Cases that notice what docs/using/linux-migration.md says a move changes, each with the failure that this causes. */
+/** Cases that notice what docs/using/migration.md says a move changes, each with the failure that this causes. */
 const DOCUMENTED = [
   // An edge-triggered epoll set reports its ready descriptors again.
   [/\.TestEPoll\.test_control_and_wait$/, /\] is not false/],

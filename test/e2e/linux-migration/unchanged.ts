@@ -97,9 +97,7 @@ export function unchangedTests(lab) {
   });
 
   it('has a row in the manual for each case, and no other', () => {
-    const [manual] = readFileSync(join(ROOT, 'docs/using/linux-migration.md'), 'utf8').split(
-      '### File locks',
-    );
+    const [manual] = readFileSync(join(ROOT, 'docs/using/migration.md'), 'utf8').split('### File locks');
     const rows = (result: string) =>
       [...manual.matchAll(new RegExp(`^\\| (.*?) +\\| ${result}\\b`, 'gm'))].map(([, title]) => title).sort();
     const titles = ['features.py', 'repaired.py', 'identity.py'].flatMap((name) =>

@@ -27,7 +27,7 @@ export const HELP_PAGES: Readonly<Record<string, string>> = {
   '/images': 'using/images.md',
   '/jobs': 'start/researcher.md',
   '/login': 'operating/accounts.md',
-  '/network': 'using/linux-network.md#external-hosts',
+  '/network': 'using/network.md#external-hosts',
   '/nodes': 'operating/inventory.md',
   '/nodes/[name]': 'using/portal.md#the-cluster',
   '/open': 'using/applications.md',

@@ -1,6 +1,6 @@
 """Runs cases side by side, each in a process and a folder of its own.
 
-A case sets something up, calls `moved()`, and checks it. Its docstring is its row in docs/using/linux-migration.md.
+A case sets something up, calls `moved()`, and checks it. Its docstring is its row in docs/using/migration.md.
 The task prints `ready` when all cases wait, and each case's result once the file `go` exists in its folder.
 """
 import ctypes

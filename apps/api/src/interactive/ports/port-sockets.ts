@@ -19,7 +19,7 @@ const Query = z.object({
 });
 
 /**
- * One WebSocket for each forwarded TCP connection (docs/using/linux-network.md has the protocol). Refusals after
+ * One WebSocket for each forwarded TCP connection (docs/using/network.md has the protocol). Refusals after
  * authentication are messages, because standard WebSocket clients cannot read the body of a refused upgrade.
  */
 @Injectable()
