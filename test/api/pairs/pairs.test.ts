@@ -160,7 +160,16 @@ const EVENTS = {
     async during(state) {
       run.dump = await site.dump();
       // Gives the nodes a later configuration. Those of a stopped DRVM get none.
-      if (state !== 'suspended') await resize();
+      if (state !== 'suspended') {
+        await resize();
+        await site.idle();
+        await until('the nodes have their last specs', async () => {
+          const slices = await site.db.slice.findMany({ where: { drvmId: site.labId, parking: null } });
+          return slices.every(
+            ({ specGeneration, appliedGeneration }) => specGeneration === appliedGeneration,
+          );
+        });
+      }
       await restoreDatabase();
     },
   },

@@ -30,7 +30,7 @@ export class Site {
     { job: 2, node: 'n2', hasRoom: true, isKilled: false },
   ];
   file = Buffer.from('results');
-  #held: { method: string; reached: PromiseWithResolvers<void>; released: PromiseWithResolvers<void> };
+  #held: { method: string; isReached: boolean; released: PromiseWithResolvers<void> };
   #imported: Buffer[] = [];
   #folder: string;
   #url: string;
@@ -140,9 +140,9 @@ export class Site {
   }
 
   /** Calls of that method of the containers wait from now on. @returns resolves at the first */
-  hold(method: string): Promise<void> {
-    this.#held = { method, reached: Promise.withResolvers(), released: Promise.withResolvers() };
-    return this.#held.reached.promise;
+  hold(method: string): Promise<boolean> {
+    this.#held = { method, isReached: false, released: Promise.withResolvers() };
+    return until(`a call of ${method}`, () => this.#held.isReached, WAIT_MS);
   }
 
   release() {
@@ -190,7 +190,7 @@ export class Site {
     if (agent.containers.get(id).state !== 'running')
       throw new DrvsError('ContainerUnreachable', 'it is stopped');
     if (id === this.labId && method === this.#held?.method) {
-      this.#held.reached.resolve();
+      this.#held.isReached = true;
       await this.#held.released.promise;
     }
     const running = id === this.labId ? this.jobs.filter(({ node, isKilled }) => node && !isKilled) : [];
@@ -223,6 +223,10 @@ export class Site {
         };
       case 'pool.usage':
         return { usedBytes: 0 };
+      case 'job.export':
+        return { jobs: 0, lost: [] };
+      case 'job.import':
+        return { held: 0 };
       case 'archive.beginExport':
         return { files: 1, bytes: this.file.length };
       case 'archive.read':
