@@ -53,7 +53,7 @@ const HANDLERS: Handlers = {
   'address.findServers': ({ tasks }, { ports }) => findServers(tasks.all, ports),
   'slice.freeze': ({ tasks }, { except, uid }) => tasks.freeze(except, uid),
   'slice.thaw': ({ tasks }, { except, uid }) => tasks.thaw(except, uid),
-  'locks.listPrivate': ({ checkpoints }, { task }) => checkpoints.privateLocks(task),
+  'locks.listPrivate': ({ checkpoints }, { task }) => checkpoints.saves.privateLocks(task),
   'locks.findSharer': async ({ tasks }, { account, inodes }) => {
     const others = tasks.all.filter(({ identity }) => identity.account?.uid !== account.uid);
     const pids = others.flatMap(({ group }) => group.pids());
@@ -96,25 +96,28 @@ const HANDLERS: Handlers = {
     tasks.limits.hasColleagues = hasColleagues;
     return tasks.usage(brakes ?? { all: brake, owners: [] });
   },
-  'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
-  'checkpoint.prepare': ({ checkpoints }, { id, task, ...options }) => checkpoints.prepare(id, task, options),
-  'checkpoint.planStore': ({ checkpoints }, { id, ...options }) => checkpoints.planStore(id, options),
+  'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.saves.check(task),
+  'checkpoint.prepare': ({ checkpoints }, { id, task, ...options }) =>
+    checkpoints.saves.prepare(id, task, options),
+  'checkpoint.planStore': ({ checkpoints }, { id, ...options }) => checkpoints.saves.planStore(id, options),
   'checkpoint.useStoredPages': ({ checkpoints }, { id, ...options }) =>
     checkpoints.useStoredPages(id, options),
-  'checkpoint.preDump': ({ checkpoints }, { id, task, parent }) => checkpoints.preDump(id, task, parent),
-  'checkpoint.measureDirty': ({ checkpoints }, { task }) => checkpoints.measureDirty(task),
-  'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.dump(id, task, options),
-  'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
+  'checkpoint.preDump': ({ checkpoints }, { id, task, parent }) =>
+    checkpoints.saves.preDump(id, task, parent),
+  'checkpoint.measureDirty': ({ checkpoints }, { task }) => checkpoints.saves.measureDirty(task),
+  'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.saves.dump(id, task, options),
+  'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.saves.retire(id),
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
-  'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),
-  'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
+  'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.saves.abortDump(id),
+  'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.restores.revert(id, task),
   'checkpoint.reserve': ({ checkpoints }, { id, profile, stateBytes }) =>
-    checkpoints.reserve(id, profile, stateBytes),
-  'checkpoint.prepareBundle': ({ checkpoints }, { id, task }) => checkpoints.prepareBundle(id, task),
-  'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
-  'checkpoint.restore': ({ checkpoints }, { id, task, ...options }) => checkpoints.restore(id, task, options),
-  'checkpoint.lock': ({ checkpoints }, { id, task }) => checkpoints.lock(id, task),
-  'checkpoint.release': ({ checkpoints }, { id, task }) => checkpoints.release(id, task),
+    checkpoints.restores.reserve(id, profile, stateBytes),
+  'checkpoint.prepareBundle': ({ checkpoints }, { id, task }) => checkpoints.restores.prepareBundle(id, task),
+  'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.restores.allocate(id, file),
+  'checkpoint.restore': ({ checkpoints }, { id, task, ...options }) =>
+    checkpoints.restores.restore(id, task, options),
+  'checkpoint.lock': ({ checkpoints }, { id, task }) => checkpoints.restores.lock(id, task),
+  'checkpoint.release': ({ checkpoints }, { id, task }) => checkpoints.restores.release(id, task),
   'checkpoint.discard': ({ checkpoints }, { id }) => checkpoints.discard(id),
 };
 
