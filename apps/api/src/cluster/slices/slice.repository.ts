@@ -2,7 +2,6 @@ import type { Parking } from '@drvs/policy';
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { FENCED } from '../nodes/fenced.js';
 import { recordReopenedPorts, recordSliceOutages } from './outages.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
@@ -83,8 +82,10 @@ export const sliceRepository = {
 
   async remove(tx: Transaction, where: Where): Promise<void> {
     await recordSliceOutages(tx, where);
-    // The specs of the other slices list one that is no peer.
-    const listed = { AND: [where, { OR: [{ parking: 'empty' }, { node: FENCED }] }] };
+    // The specs of the other slices list one that is parked, or whose node has failed.
+    const listed = {
+      AND: [where, { OR: [{ parking: 'empty' }, { node: { failure: { phase: { not: 'well' } } } }] }],
+    };
     for (const { drvmId } of await tx.slice.findMany({ where: listed, select: { drvmId: true } }))
       await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
     await tx.slice.deleteMany({ where });

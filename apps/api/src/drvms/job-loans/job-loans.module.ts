@@ -2,10 +2,10 @@ import { Module } from '@nestjs/common';
 import { AgentsModule } from '../agent-channel/agents.module.js';
 import { ProcessesModule } from '../processes/processes.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { LoanLedger } from '../state/loan-ledger.js';
 import { JobLoansController } from './job-loans.controller.js';
 import { JobLoansService } from './job-loans.service.js';
 import { LoanBroker } from './loan-broker.js';
-import { LoanLedger } from './loan-ledger.js';
 
 @Module({
   imports: [AgentsModule, DrvmStateModule, ProcessesModule],

@@ -11,7 +11,7 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
-import { type Loan, LoanLedger, type LoanPart, type LoanSlice } from './loan-ledger.js';
+import { type Loan, LoanLedger, type LoanPart, type LoanSlice } from '../state/loan-ledger.js';
 
 const LOCK = 'drvs.job-loans';
 /** An owner waits for up to two rounds besides the save. */

@@ -3,7 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, sqlState } from '../../platform/database/sql-state.js';
-import { SpecPush } from '../state/spec-push.js';
+import { SpecPush } from './spec-push.js';
 
 export interface LoanSlice {
   id: string;
