@@ -439,16 +439,14 @@ echo unreachable
       expect((await stack.rest('POST', 'drvms', foreign, token)).status).toBe(404);
     });
 
-    test('is named as the remedy by conda and module in a DRVM without one, which yield to real ones', async () => {
+    test('leaves no conda or module command in a DRVM without one', async () => {
       await drvs('drvm create bare --tenant quimica --accounts shared --cpu 0.2 --memory 256Mi --nodes 1');
-      const script = `module load gcc; echo $?; bash -lc 'conda activate base'
-        mkdir own; printf '#!/bin/sh\\necho own $1' >own/conda; chmod +x own/conda; PATH=$PATH:$PWD/own conda list`;
-      const { stdout, stderr } = await run(script, 'bare');
-      await drvs('drvm delete bare --yes');
-      expect(stdout).toBe('127\nown list\n');
-      expect(stderr).toMatch(
-        /^module: this DRVM has no software environment\.\nAsk .*\nconda: this DRVM has no /,
+      const { stdout } = await run(
+        "bash -lc 'command -v conda || command -v module || echo neither'",
+        'bare',
       );
+      await drvs('drvm delete bare --yes');
+      expect(stdout).toBe('neither\n');
     });
 
     test('that site accounts use is changed only by a supra-administrator', async () => {

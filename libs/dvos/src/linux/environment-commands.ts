@@ -25,7 +25,7 @@ import {
   type SoftwareSpec,
   softwareVariables,
 } from '../supervisor/primary/software-environment.js';
-import { FIND_COMMANDS, SHELL_FUNCTIONS } from './environment-shell.js';
+import { SHELL_FUNCTIONS } from './environment-shell.js';
 
 export const DEFINE_COMMANDS = `[ ! -r ${SHELL_COMMANDS} ] || . ${SHELL_COMMANDS}\n`;
 
@@ -48,18 +48,6 @@ case \${1-} in activate | deactivate)
   exit 1
 esac
 __drvs_conda "$@"
-`;
-
-/** Stands for `conda` and `module` in a DRVM that has no environment. A real one later in the PATH gets the call. */
-const WITHOUT_ENVIRONMENT = `#!/bin/sh
-name=\${0##*/}
-set -f; IFS=:
-for folder in $PATH; do
-  [ ! -f "$folder/$name" ] || [ ! -x "$folder/$name" ] || [ "$folder/$name" -ef "$0" ] || exec "$folder/$name" "$@"
-done
-echo "$name: this DRVM has no software environment." >&2
-echo "Ask an administrator or your teacher to build one (drvs environment build), or install your own conda in your home." >&2
-exit 127
 `;
 
 const tclQuoted = (text: string): string => `"${text.replace(/[\\"$[\]{}]/g, '\\$&')}"`;
@@ -94,6 +82,11 @@ export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | 
   replaceSetting(join(settings, basename(BASH_SETUP)), chain + DEFINE_COMMANDS);
   const folder = join(settings, basename(CONDA_FOLDER));
   const environments = environmentsOf(spec);
+  // Scripts test for `conda` and `module` before they use or install them, so no stand-in may remain.
+  if (environments.length === 0) {
+    rmSync(folder, { recursive: true, force: true });
+    return;
+  }
   const modules = environments.map(({ name }) => `modules/${name}`);
   for (const path of ['', 'bin', 'etc', 'etc/profile.d', 'envs', 'modules', ...modules]) {
     mkdirSync(join(folder, path), { recursive: true });
@@ -109,20 +102,10 @@ export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | 
     for (const name of readdirSync(join(folder, path)))
       if (!environments.some((each) => each.name === name))
         rmSync(join(folder, path, name), { recursive: true });
-  const hasAny = environments.length > 0;
-  replaceSetting(
-    join(folder, SHELL_COMMANDS.slice(CONDA_FOLDER.length)),
-    hasAny ? SHELL_FUNCTIONS : `${FIND_COMMANDS}\n`,
-  );
-  const programs: Record<string, string> = hasAny
-    ? { conda: PROGRAM, activate: sourced('activate'), deactivate: sourced('deactivate') }
-    : { conda: WITHOUT_ENVIRONMENT, module: WITHOUT_ENVIRONMENT };
-  for (const name of readdirSync(join(folder, 'bin')))
-    if (!(name in programs)) rmSync(join(folder, 'bin', name));
-  for (const [name, text] of Object.entries(programs)) {
-    replaceSetting(join(folder, 'bin', name), text);
-    if (text.startsWith('#!')) chmodSync(join(folder, 'bin', name), 0o755);
-  }
+  replaceSetting(join(folder, SHELL_COMMANDS.slice(CONDA_FOLDER.length)), SHELL_FUNCTIONS);
+  for (const name of ['activate', 'deactivate']) replaceSetting(join(folder, 'bin', name), sourced(name));
+  replaceSetting(join(folder, 'bin/conda'), PROGRAM);
+  chmodSync(join(folder, 'bin/conda'), 0o755);
 }
 
 /** `sh`, which also runs `sbatch --wrap`, reads no BASH_ENV. @returns what precedes the path of a job's script in its command */

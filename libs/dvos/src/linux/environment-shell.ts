@@ -32,7 +32,7 @@ export const ENTER_PATH = `case $PATH in
 esac`;
 
 /** An image's /etc/profile may have reset the PATH. */
-export const FIND_COMMANDS = `case :$PATH: in *:${CONDA_FOLDER}/bin:*) ;; *) PATH=$PATH:${CONDA_FOLDER}/bin ;; esac`;
+const FIND_COMMANDS = `case :$PATH: in *:${CONDA_FOLDER}/bin:*) ;; *) PATH=$PATH:${CONDA_FOLDER}/bin ;; esac`;
 
 /** Every bash reads it, so defining the functions starts no process. */
 export const SHELL_FUNCTIONS = `# \`conda\` and \`module\` for the software environments of DRVS.
