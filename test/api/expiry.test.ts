@@ -22,6 +22,7 @@ describeWith('restic')('Automatic backups', () => {
   let site: StartedCluster;
   let db: StartedCluster['database']['unrestricted'];
   let admin: ApiClient;
+  const SOCKET_LEFT_OUT = '/ssh is a FIFO, socket or device, and was left out';
   let warnings: string[] = [];
   let beforeExport = async () => {};
   let tree: object[] | undefined;
@@ -35,7 +36,7 @@ describeWith('restic')('Automatic backups', () => {
     if (method === 'archive.beginExport')
       return beforeExport().then(() => ({ files: files.length, bytes: body.length }));
     if (method === 'archive.read') {
-      if (params.sequence > 0) return { pieces: [], warnings };
+      if (params.sequence > 0) return { pieces: [], warnings, harmlessWarnings: [SOCKET_LEFT_OUT] };
       const times = { modifiedMs: 0, modifiedNanos: 0 };
       const usual = { kind: 'file', target: '', mode: 0o644, uid: 0, gid: 1_000, ...times };
       const pieces = files.map(({ text = '', ...rest }) => ({
@@ -265,7 +266,7 @@ describeWith('restic')('Automatic backups', () => {
       void (await admin.post('/drvms/saved/lease/extend', { bySeconds: 86_400 })).expect(200);
     await check(4);
     expect((await db.drvm.findUniqueOrThrow({ where: { id } })).suspendedAt).not.toBeNull();
-    [warnings, beforeExport] = [['/ssh is a FIFO, socket or device, and was left out'], async () => {}];
+    [warnings, beforeExport] = [[SOCKET_LEFT_OUT], async () => {}];
     await db.lease.update({ where: { drvmId: id }, data: endedAgo(8) });
     await check(2);
     expect([await exists(id), await db.backup.count({ where: { drvmId: id } })]).toEqual([false, 2]);

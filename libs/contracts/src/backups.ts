@@ -107,6 +107,8 @@ const ExportedBatch = z.object({
   pieces: Pieces,
   warnings: z.array(z.string()).optional(),
   ...WARNING_TEXTS,
+  /** Those of the warnings in spite of which the backup has every byte of every file. */
+  harmlessWarnings: z.array(z.string()).optional(),
   /** The export is not at its end, and continues when a read brings the next page of known files. */
   needsKnown: z.boolean().optional(),
 });

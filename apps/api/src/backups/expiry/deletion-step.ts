@@ -7,13 +7,6 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 const MAX_RETRY_DELAY_MS = 6 * 60 * MINUTE_MS;
 
-/** The warnings of a backup that still has every byte of every file. Any other warning keeps the DRVM. */
-const HARMLESS = [
-  / is a FIFO, socket or device, and was left out$/,
-  / is a hard link, and was stored as a copy$/,
-  /^jobs whose scripts are lost were left out: /,
-];
-
 export type LatestOperation = Pick<
   Operation,
   'id' | 'kind' | 'state' | 'params' | 'result' | 'error' | 'endedAt'
@@ -52,8 +45,12 @@ export function nextDeletionStep(facts: DeletionFacts, nowMs: number): DeletionS
     return { do: isRetryDue(endedMs) ? attempt : 'wait', fault };
   }
   if (!isFinal || !isStopped) return { do: attempt };
-  const { warnings = [] } = (latest.result ?? {}) as { warnings?: string[] };
-  const fault = warnings.find((warning) => !HARMLESS.some((harmless) => harmless.test(warning)));
+  const { warnings = [], harmlessWarnings = [] } = (latest.result ?? {}) as {
+    warnings?: string[];
+    harmlessWarnings?: string[];
+  };
+  // Any other warning means that the backup may lack data, and keeps the DRVM.
+  const fault = warnings.find((warning) => !harmlessWarnings.includes(warning));
   const isRecent = nowMs - endedMs < DAY_MS;
   if (fault !== undefined) return { do: isRecent ? 'wait' : 'back-up', fault };
   if (!isVerified) return { do: 'back-up' };

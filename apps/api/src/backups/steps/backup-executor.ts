@@ -33,7 +33,7 @@ import { expiredBackups, lapsedBackups } from '../repository/retention.js';
 import { type About, type ArchiveSource, writeBackup } from '../repository/stored-backup.js';
 import { BackupStep } from './backup-step.js';
 import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } from './backup-steps.js';
-import { exportFiles } from './drvm-archive.js';
+import { exportFiles, type Warn } from './drvm-archive.js';
 import { definitionOf, relatedSettingsOf } from './drvm-definition.js';
 import { finishRestore, loadBackup } from './drvm-restore.js';
 import { EnvironmentBackups } from './environment-backups.js';
@@ -139,13 +139,15 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     }
     const isStopped = step.context.kind === 'drvm.backup';
     const warnings: Localizable[] = [];
-    const warn = (text: Localizable): void => {
+    const harmlessWarnings: string[] = [];
+    const warn: Warn = (text, isHarmless) => {
       warnings.push(text);
+      if (isHarmless) harmlessWarnings.push(String(text));
       step.context.log(String(text));
     };
     if (!isStored) await this.#storeDrvm(step, restic, about, warn);
     if (isStopped) await step.stop();
-    return warnings.length > 0 ? { output: textsFields('warning', warnings) } : {};
+    return warnings.length > 0 ? { output: { ...textsFields('warning', warnings), harmlessWarnings } } : {};
   }
 
   async #storeDrvm(step: BackupStep, ...[restic, about, warn]: Parameters<StoreDrvm>): Promise<void> {
@@ -190,7 +192,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const { files, bytes, drvm } = await this.catalog.manifest(backup);
     const subject = drvm?.name ?? CONTROL_PLANE;
     const stored = context.outputOf('backup-store', null) as
-      | { warnings?: string[]; warningTexts?: Localizable[] }
+      | { warnings?: string[]; warningTexts?: Localizable[]; harmlessWarnings?: string[] }
       | null
       | undefined;
     return {
@@ -199,7 +201,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
         backup,
         files,
         bytes,
-        ...(stored?.warnings && { warnings: stored.warnings, warningTexts: stored.warningTexts }),
+        ...(stored?.warnings && stored),
       },
       skipped: isWanted ? undefined : 'not requested',
       event: isNew

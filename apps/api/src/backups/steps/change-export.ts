@@ -1,17 +1,17 @@
 /** Reads the queue and the changed files of a `linux` DRVM. After an interruption, it continues on the primary of that time. */
 import { randomUUID } from 'node:crypto';
-import {
-  type ArchivePiece,
-  type ExportPosition,
-  type Localizable,
-  MAX_OPEN_LINKS,
-  msg,
-  reviveMessages,
-} from '@drvs/contracts';
+import { type ArchivePiece, type ExportPosition, MAX_OPEN_LINKS, msg } from '@drvs/contracts';
 import type { PreviousFiles } from '../repository/incremental/previous-files.js';
 import type { Change, ChangeSource } from '../repository/incremental/write-changes.js';
 import { isLastPiece } from '../repository/tar.js';
-import { CALL_TIMEOUT_MS, ExportReader, endExport, type Primary } from './drvm-archive.js';
+import {
+  CALL_TIMEOUT_MS,
+  ExportReader,
+  endExport,
+  type Primary,
+  passWarnings,
+  type Warn,
+} from './drvm-archive.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -34,7 +34,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   constructor(
     private readonly newOutage: () => Reconnect,
     private readonly findWritten: () => Promise<ReadonlySet<string> | undefined>,
-    private readonly onWarning: (text: Localizable) => void,
+    private readonly onWarning: Warn,
   ) {}
 
   async begin(primary: Primary): Promise<void> {
@@ -58,7 +58,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
         agent.callContainer(drvmId, 'job.export', { after }, { signal, timeoutMs: CALL_TIMEOUT_MS }),
       );
       if (result.lost.length > 0)
-        this.onWarning(msg`jobs whose scripts are lost were left out: ${result.lost.join(', ')}`);
+        this.onWarning(msg`jobs whose scripts are lost were left out: ${result.lost.join(', ')}`, true);
       yield { page: Buffer.from(body).toString(), jobs: result.jobs };
       next = result.next;
     }
@@ -68,7 +68,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
     await previous.nextPage();
     for (;;) {
       const { result, body } = await this.#resuming((reader) => reader.next(() => previous.page));
-      for (const warning of reviveMessages(result.warnings, result.warningTexts)) this.onWarning(warning);
+      passWarnings(result, this.onWarning);
       this.readBytes += body.length;
       let at = 0;
       for (const piece of result.pieces) {

@@ -63,11 +63,19 @@ export async function endExport({ primary: { agent, drvmId }, session }: ExportR
     .catch(() => undefined);
 }
 
+/** @param isHarmless the backup still has every byte of every file */
+export type Warn = (text: Localizable, isHarmless?: boolean) => void;
+
+export function passWarnings({ warnings, warningTexts, harmlessWarnings }: ExportedBatch, warn: Warn): void {
+  for (const text of reviveMessages(warnings, warningTexts))
+    warn(text, harmlessWarnings?.includes(String(text)));
+}
+
 /** Gives `use` all files: as they are at this instant, if the kind can freeze them. */
 export async function exportFiles<T>(
   { agent, drvmId, signal }: Primary,
   use: (source: ArchiveSource) => Promise<T>,
-  onWarning: (text: Localizable) => void,
+  onWarning: Warn,
 ): Promise<T> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
@@ -75,7 +83,7 @@ export async function exportFiles<T>(
   async function* batches(): AsyncGenerator<ArchiveBatch> {
     for (;;) {
       const { result, body } = await reader.next();
-      for (const warning of reviveMessages(result.warnings, result.warningTexts)) onWarning(warning);
+      passWarnings(result, onWarning);
       if (result.pieces.length === 0) return;
       yield { pieces: result.pieces, body };
     }

@@ -1,6 +1,6 @@
 /** The backup of a `linux` DRVM, which builds on its previous backup and outlasts the maintenance of its nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type ErrorCode, type Localizable, msg, OpenForWriting } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, msg, OpenForWriting } from '@drvs/contracts';
 import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { isPresent } from '../../platform/resources/parking.js';
@@ -11,6 +11,7 @@ import { UnreadableSnapshot } from '../repository/snapshot-streams.js';
 import type { About, Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
 import { ChangeExport, type Reconnect } from './change-export.js';
+import { type Warn } from './drvm-archive.js';
 
 const RECONNECT_EVERY_MS = 1_000;
 /** Long enough for a server to reboot. */
@@ -30,7 +31,7 @@ export async function backUpChanges(
   catalog: BackupCatalog,
   restic: Restic,
   about: About,
-  warn: (text: Localizable) => void,
+  warn: Warn,
 ): Promise<Manifest> {
   const startedAt = new Date();
   const write = async (parent: Manifest | undefined): Promise<Manifest> => {

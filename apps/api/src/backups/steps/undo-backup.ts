@@ -1,20 +1,17 @@
 /** The backup that a restore in place makes of the files that it replaces. Restoring it undoes the restore. */
-import { DrvsError, type Localizable, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
+import { DrvsError, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
 import { newId } from '../../platform/database/new-id.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
 import type { Restic } from '../repository/restic.js';
 import type { About } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
+import { type Warn } from './drvm-archive.js';
 
 const DAY_MS = 86_400_000;
 
 /** Writes a backup of the operation's DRVM, and adds it to the catalog. */
-export type StoreDrvm = (
-  restic: Restic,
-  about: Omit<About, 'drvm'>,
-  warn: (text: Localizable) => void,
-) => Promise<void>;
+export type StoreDrvm = (restic: Restic, about: Omit<About, 'drvm'>, warn: Warn) => Promise<void>;
 
 export interface UndoBackup {
   undo: { backup: string; keptUntil: string };

@@ -50,7 +50,7 @@ export class HomeExport {
   path = `/${HOME}`;
   readonly #pieces: Walk;
   readonly #firstNames = new Map<string, { path: string; namesLeft: number }>();
-  readonly #warnings: string[] = [];
+  readonly #warnings: Warning[] = [];
   #warningCount = 0;
   #next: Piece | undefined;
   #homeDevice = 0n;
@@ -81,7 +81,7 @@ export class HomeExport {
     const batch = (): ArchiveBatch & ExportedBatch => ({
       pieces,
       body: Buffer.concat(parts),
-      ...(this.filter && { warnings: this.#warnings.splice(0) }),
+      ...(this.filter && warningFields(this.#warnings.splice(0))),
     });
     for (let room = ARCHIVE_BATCH_BYTES; pieces.length < ARCHIVE_BATCH_PIECES; this.#next = undefined) {
       const next = this.#next ?? (await this.#pieces.next()).value;
@@ -97,11 +97,8 @@ export class HomeExport {
     }
     if (pieces.length > 0) return batch();
     const more = this.#warningCount - MAX_WARNINGS;
-    return {
-      pieces,
-      body: NO_BYTES,
-      warnings: [...this.#warnings, ...(more > 0 ? [`and ${more} more`] : [])],
-    };
+    const rest = more > 0 ? [{ text: `and ${more} more`, isHarmless: false }] : [];
+    return { pieces, body: NO_BYTES, ...warningFields([...this.#warnings, ...rest]) };
   }
 
   async close(): Promise<void> {
@@ -216,7 +213,7 @@ export class HomeExport {
     if (directory) yield* this.#directory(directory, path);
     else if (target) yield whole({ ...this.#entryOf(path, inode!.stats), target });
     else if (kind === 'file') yield* this.#file(inode!, path);
-    else if (inode && kind === null) this.#warn(path, 'is a FIFO, socket or device, and was left out');
+    else if (inode && kind === null) this.#warn(path, 'is a FIFO, socket or device, and was left out', true);
     else this.#warn(path, 'was removed or renamed before it was read');
   }
 
@@ -293,14 +290,26 @@ export class HomeExport {
     if (first !== undefined && --first.namesLeft === 0) this.#firstNames.delete(key);
     if (first !== undefined) return first.path;
     if (this.#firstNames.size < MAX_OPEN_LINKS) this.#firstNames.set(key, { path, namesLeft: names - 1 });
-    else this.#warn(path, 'is a hard link, and was stored as a copy');
+    else this.#warn(path, 'is a hard link, and was stored as a copy', true);
     return path;
   }
 
-  #warn(path: string, text: string): void {
-    if (this.#warningCount++ < MAX_WARNINGS) this.#warnings.push(`/${path.slice(0, 300)} ${text}`);
+  #warn(path: string, text: string, isHarmless = false): void {
+    if (this.#warningCount++ < MAX_WARNINGS)
+      this.#warnings.push({ text: `/${path.slice(0, 300)} ${text}`, isHarmless });
   }
 }
+
+interface Warning {
+  text: string;
+  /** The backup still has every byte of every file. */
+  isHarmless: boolean;
+}
+
+const warningFields = (all: readonly Warning[]): Pick<ExportedBatch, 'warnings' | 'harmlessWarnings'> => ({
+  warnings: all.map(({ text }) => text),
+  harmlessWarnings: all.filter(({ isHarmless }) => isHarmless).map(({ text }) => text),
+});
 
 const whole = (entry: ArchiveEntry): Piece => ({ entry, offset: 0, bytes: NO_BYTES });
 

@@ -51,8 +51,8 @@ class Drvm {
     const batches = [];
     for (let sequence = 0; ; sequence++) {
       const batch = await this.call('archive.read', { session, sequence });
-      const { pieces, warnings } = ArchiveMethods['archive.read'].result.parse(batch);
-      if (pieces.length === 0) return { batches, warnings };
+      const { pieces, warnings, harmlessWarnings } = ArchiveMethods['archive.read'].result.parse(batch);
+      if (pieces.length === 0) return { batches, warnings, harmlessWarnings };
       batches.push(batch);
       between(pieces);
     }
@@ -338,8 +338,9 @@ describe('a backup', () => {
       truncate -s 8M sparse; echo x >> sparse; truncate -s 16M sparse`);
     const before = lab.listing();
     lab.sh('mkfifo fifo');
-    const { batches, warnings } = await lab.backUp();
+    const { batches, warnings, harmlessWarnings } = await lab.backUp();
     expect(warnings).toEqual(['/home/fifo is a FIFO, socket or device, and was left out']);
+    expect(harmlessWarnings).toEqual(warnings);
     const other = new Drvm(2, 0);
     other.sh('mkdir d; echo old > d/old');
     const { ino } = fs.statSync(other.home);
@@ -354,10 +355,11 @@ describe('a backup', () => {
   test('of a tree that changes can be restored, and warns of each change', async () => {
     lab.sh('head -c 2000000 /dev/urandom > a; echo b > b; echo c > c; touch -d 2001-01-01 .');
     let isChanged = false;
-    const { batches, warnings } = await lab.backUp(() => {
+    const { batches, warnings, harmlessWarnings } = await lab.backUp(() => {
       if (!isChanged) lab.sh('truncate -s 1 a; rm b');
       isChanged = true;
     });
+    expect(harmlessWarnings).toEqual([]);
     expect(warnings).toEqual([
       '/home/a changed while it was read, and its copy may be inconsistent',
       '/home/b was removed or renamed before it was read',
