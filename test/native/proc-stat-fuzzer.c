@@ -7,7 +7,7 @@
 
 #define FIELDS(ticks, start) ") S 1 7 7 0 -1 4194304 90 0 0 0 " ticks " 20 0 1 0 " start " 5000 300\n"
 
-bool is_gone(int pid) { return pid == 0; }
+bool is_gone(const Row *row) { return row_id(row) == 0; }
 
 static const Row ROW = {.first_child = NO_ROW, .start = 99, .ticks = {100, 200, 300, 400}};
 

@@ -233,7 +233,7 @@ def affinity():
     assert os.sched_getaffinity(0) == bound
 
 
-@case("a `write`, `send` or `recv` that is blocked halfway")
+@case("a `write`, `sendfile`, `recvmsg` or similar call that is blocked halfway")
 def short_transfers():
     printer = subprocess.Popen([sys.executable, "-uc", "print('x' * 999_999)"], stdout=subprocess.PIPE)
     (near, far), received = socket.socketpair(), []
