@@ -186,6 +186,14 @@ export class ChangeRecords {
   }
 }
 
+/** Ends the open changes of a DRVM whose operations have ended, without a rollback. The caller records its slices anew. */
+export async function abandonOrphans(tx: Transaction, drvmId: string): Promise<void> {
+  await tx.sliceChange.updateMany({
+    where: { drvmId, endedAt: null, operation: { state: { notIn: ['queued', 'running'] } } },
+    data: { outcome: 'given-back', endedAt: new Date() },
+  });
+}
+
 /** @throws DrvsError OperationUnderWay */
 export async function requireNothingUnderWay(
   tx: Transaction,

@@ -424,13 +424,18 @@ export class SliceChanges {
       await this.records.note(record, 'deleting');
     }
     await this.#stopped.stopAgain(record, options);
-    await this.work.delete(drvmId, goes.nodeId, options);
+    await this.#deleteContainer(record, goes.nodeId, options);
     const result = record.details.moved ?? NOTHING_MOVED;
     await this.records.end(record, 'done', result, async (tx) => {
       if (details.keepsLedger) await sliceRepository.setContainers(tx, { id: goes.id }, NO_CONTAINER);
       else await parkOrRemove(tx, goes.id, details);
     });
     return result;
+  }
+
+  /** An adoption may have ended the change meanwhile, and kept the slice on that node. */
+  async #deleteContainer(record: ChangeRecord, nodeId: string, options: SliceChangeOptions): Promise<void> {
+    if (await this.records.isOpen(record)) await this.work.delete(record.drvmId, nodeId, options);
   }
 
   /** A stopped DRVM with pooled files changes its primary in the ledger alone. */
@@ -523,7 +528,7 @@ export class SliceChanges {
     if ((runs || starts) && record.stage !== 'taken') await this.work.announce(drvmId, options);
     if (isEmptying) await this.#handover.settle(drvmId, options);
     await this.#stopped.stopAgain(record, options);
-    await this.work.delete(drvmId, nodeId, options);
+    await this.#deleteContainer(record, nodeId, options);
     await this.records.end(record, 'given-back', null, (tx) => parkOrRemove(tx, sliceId, record.details));
   }
 }

@@ -11,7 +11,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
 import { isPresent } from '../../platform/resources/parking.js';
-import { requireNothingUnderWay } from '../containers/change-records.js';
+import { abandonOrphans, requireNothingUnderWay } from '../containers/change-records.js';
 import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../state/container-spec.js';
 import { AGENT_CALL, describeCopy } from '../state/stored-copy.js';
 import { type Candidate, planAdoption } from './adoption-plan.js';
@@ -194,6 +194,8 @@ export class AdoptionService {
     const [now] = await tx.$queryRaw<
       { generation: number }[]
     >`SELECT generation FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+    // A change that was open in the dump cannot be rolled back while the DRVM is quarantined.
+    if (adoption.latest) await abandonOrphans(tx, drvmId);
     await requireNothingUnderWay(tx, drvmId, null);
     if (now?.generation !== recorded?.generation)
       throw new DrvsError('StateConflict', msg`${name} was changed meanwhile`, { hint: 'Try again.' });
