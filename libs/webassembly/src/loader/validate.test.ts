@@ -113,7 +113,7 @@ const REFUSALS: [string, () => Uint8Array, ErrorCode, RegExp, RegExp][] = [
     () => program('(import "wasi_snapshot_preview1" "fd_dance" (func)) (memory 1)'),
     'UnsupportedModule',
     /fd_dance, which does not exist/,
-    /guest-programs/,
+    /webassembly\/programs\.md/,
   ],
   [
     'a call with another signature',
