@@ -81,7 +81,7 @@ export class PlanAdmission {
         params: { ...params, requesterId: actorId(actor) } as unknown as Prisma.InputJsonObject,
         actor,
       });
-      await tx.plan.update({ where: { id }, data: { appliedAt: new Date(), operationId: operation.id } });
+      await this.records.markApplied(tx, id, operation.id);
       await this.audit.append(tx, actor, 'plan.apply', `plan/${id}`, row.tenantId, {
         kind: view.kind,
         node,

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Plan, Prisma } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { type PlannedCluster } from './cluster-plan.js';
@@ -41,6 +41,10 @@ export class PlanRecords {
 
   async show(actor: Actor, id: string): Promise<ClusterPlanView> {
     return planView(await this.find(actor, id));
+  }
+
+  async markApplied(tx: Transaction, id: string, operationId: string): Promise<void> {
+    await tx.plan.update({ where: { id }, data: { appliedAt: new Date(), operationId } });
   }
 
   async discardUnapplied(id: string): Promise<void> {
