@@ -10,8 +10,8 @@ import { AgentCalls } from '../../apps/api/src/cluster/agents/agent-link.js';
 import { AgentLinks } from '../../apps/api/src/cluster/agents/agent-links.js';
 import { PIECE_BYTES, readPieces } from '../../apps/api/src/drvms/files/file-pieces.js';
 import { writePieces } from '../../apps/api/src/drvms/files/write-pieces.js';
-import { uploadImage } from '../../apps/api/src/drvms/images/image-upload.js';
 import { BlockRoutes } from '../../apps/api/src/drvms/processes/block-routes.js';
+import { uploadImage } from '../../apps/api/src/images/image-upload.js';
 import { openDirectLink } from '../../apps/node-agent/src/channel/direct-link.js';
 import { freePort } from '../bench/support/ports.mjs';
 

@@ -1,6 +1,6 @@
 import type { NewTokenView, Page, Problem, TokenView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { askerFor } from '../../apps/api/src/drvms/state/person.js';
+import { askerFor } from '../../apps/api/src/drvms/access/person.js';
 import { RevokedHostTokens } from '../../apps/api/src/identity/tokens/revoked-host-tokens.js';
 import { recoverAdministrator } from '../../apps/api/src/identity/users/recover-administrator.js';
 import { SshLogins } from '../../apps/api/src/interactive/ssh/ssh-logins.js';

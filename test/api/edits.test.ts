@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { environmentRepository } from '../../apps/api/src/drvms/environments/environment.repository.js';
+import { environmentRepository } from '../../apps/api/src/environments/environment.repository.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 
 let started: StartedCluster;

@@ -1,8 +1,8 @@
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { JobQueues } from '../../apps/api/src/platform/jobs/job-queues.js';
-import { NodeJobs } from '../../apps/api/src/platform/jobs/node-jobs.js';
+import { JobQueues } from '../../apps/api/src/platform/background-jobs/job-queues.js';
+import { NodeJobs } from '../../apps/api/src/platform/background-jobs/node-jobs.js';
 import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { hasRedis, startRedis, type TestRedis } from '../support/redis.js';

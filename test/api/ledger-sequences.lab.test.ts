@@ -4,14 +4,14 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import fc from 'fast-check';
 import pg from 'pg';
 import { InventoryService } from '../../apps/api/src/cluster/nodes/inventory.service.js';
-import { ChangeRecords } from '../../apps/api/src/drvms/containers/change-records.js';
-import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
 import { DrvmCreationService } from '../../apps/api/src/drvms/lifecycle/drvm-creation.service.js';
 import {
   type NewDrvm,
   NewDrvm as NewDrvmSchema,
   placementRequestOf,
 } from '../../apps/api/src/drvms/placement/drvm-request.js';
+import { ChangeRecords } from '../../apps/api/src/drvms/slice-changes/change-records.js';
+import { SliceChanges } from '../../apps/api/src/drvms/slice-changes/slice-changes.js';
 import type { Actor } from '../../apps/api/src/platform/access/actor.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
 import { addNode, holdOperations, startApi, type TestApi } from '../support/api.js';

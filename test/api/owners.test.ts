@@ -5,7 +5,7 @@ import { createClient } from 'graphql-ws';
 import { WebSocket } from 'ws';
 import { BackupCatalog } from '../../apps/api/src/backups/repository/backup-catalog.js';
 import { definitionOf } from '../../apps/api/src/backups/steps/drvm-definition.js';
-import { findDrvm } from '../../apps/api/src/drvms/state/drvm-view.js';
+import { findDrvm } from '../../apps/api/src/drvms/model/drvm-view.js';
 import { SshLogins } from '../../apps/api/src/interactive/ssh/ssh-logins.js';
 import { AlertWatch } from '../../apps/api/src/monitoring/alerts/alert-watch.js';
 import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';

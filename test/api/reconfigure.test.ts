@@ -11,13 +11,13 @@ import {
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { sliceRepository } from '../../apps/api/src/cluster/slices/slice.repository.js';
-import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
 import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
 import { MemoryReturns } from '../../apps/api/src/drvms/resize/memory-returns.js';
-import { SpecPush } from '../../apps/api/src/drvms/state/spec-push.js';
+import { SliceChanges } from '../../apps/api/src/drvms/slice-changes/slice-changes.js';
+import { SpecPush } from '../../apps/api/src/drvms/specs/spec-push.js';
+import { LedgerSession } from '../../apps/api/src/platform/background-jobs/ledger-session.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { newId } from '../../apps/api/src/platform/database/new-id.js';
-import { LedgerSession } from '../../apps/api/src/platform/jobs/ledger-session.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, type ApiResponse, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';

@@ -10,8 +10,8 @@ import type {
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import pg from 'pg';
+import { MAX_ATTEMPTS } from '../../apps/api/src/platform/background-jobs/delivery-retry.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
-import { MAX_ATTEMPTS } from '../../apps/api/src/platform/jobs/delivery-retry.js';
 import { type ApiClient, startApi, type TestApi } from '../support/api.js';
 import { ApiProcess, buildAll } from '../support/api-process.js';
 import { TestCluster, until } from '../support/cluster.js';

@@ -180,8 +180,8 @@ try {
   }
 
   if (wants('jobs')) {
-    const { JobQueues } = await source('apps/api/src/platform/jobs/job-queues.ts');
-    const { NodeJobs } = await source('apps/api/src/platform/jobs/node-jobs.ts');
+    const { JobQueues } = await source('apps/api/src/platform/background-jobs/job-queues.ts');
+    const { NodeJobs } = await source('apps/api/src/platform/background-jobs/node-jobs.ts');
     const { Queue, Worker, createPostgresBackend } = await import('bullmq');
     const queues = await JobQueues.open({ databaseUrl: postgres.url, redisUrl: null }, () => undefined);
     const jobs = new NodeJobs(queues);
@@ -236,7 +236,7 @@ try {
   // Last: once the simulated agents have reported, their nodes count as up only while they send heartbeats.
   if (wants('read')) {
     const { TOKENS } = await source('apps/api/src/identity/auth/auth.service.ts');
-    const { DRVMS_BY_ID } = await source('apps/api/src/drvms/state/drvm-reads.ts');
+    const { DRVMS_BY_ID } = await source('apps/api/src/drvms/lifecycle/drvm-reads.ts');
     const [{ id: tokenId }] = (await client.query('SELECT id FROM api_token')).rows;
     const bare = await startServer(join(peers, 'bare-read.mjs'), {
       DATABASE_URL: postgres.url,

@@ -15,7 +15,7 @@ const INCLUDED = [
 /** Unit tests that take more than about ten seconds, or need a large outside program. */
 const EXCLUDED = [
   'apps/api/src/backups/**',
-  'apps/api/src/platform/jobs/ledger-session.test.ts',
+  'apps/api/src/platform/background-jobs/ledger-session.test.ts',
   'apps/node-agent/src/{agent,guest,update}.test.ts',
   'libs/drvmm-core/src/{simulation/ipc-world,transport/link-session}.test.ts',
   'libs/dvos/src/supervisor/files/pool-files.test.ts',

@@ -1,7 +1,7 @@
 // Primaries of consecutive terms use one state folder at the same time, with the real claims, journal, scripts, output and checkpoints.
 import { mkdir, readlink, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { JobPayloads } from '../../libs/dvos/src/linux/jobs/job-payloads.js';
+import { JobPayloads } from '../../libs/dvos/src/linux/jobs/records/job-payloads.js';
 import { StoredCheckpoints } from '../../libs/dvos/src/linux/migration/stored-checkpoints.js';
 import { PoolJournal } from '../../libs/dvos/src/processes/journal.js';
 import { listSegments, OutputLog } from '../../libs/dvos/src/processes/output-log.js';

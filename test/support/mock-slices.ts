@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FIRST_PERSONAL_UID } from '@drvs/contracts';
-import { JobTable } from '../../libs/dvos/src/linux/jobs/job-table.js';
+import { JobTable } from '../../libs/dvos/src/linux/jobs/records/job-table.js';
 import { LinuxPrimary } from '../../libs/dvos/src/linux/primary.js';
 import {
   encodeFrame,

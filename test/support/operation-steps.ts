@@ -1,13 +1,13 @@
 import type { OperationKind } from '@drvs/contracts';
 import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/backups/steps/backup-steps.js';
 import { OpenExecutor } from '../../apps/api/src/courses/open-executor.js';
+import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
+import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
 import {
   ENVIRONMENT_OPERATIONS,
   environmentSteps,
-} from '../../apps/api/src/drvms/environments/environment-steps.js';
-import { IMAGE_OPERATIONS, imageSteps } from '../../apps/api/src/drvms/images/image-steps.js';
-import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
-import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
+} from '../../apps/api/src/environments/environment-steps.js';
+import { IMAGE_OPERATIONS, imageSteps } from '../../apps/api/src/images/image-steps.js';
 import { type PlannedSlice, type PlannedStep } from '../../apps/api/src/operations/operation-plan.js';
 import { planSteps } from '../../apps/api/src/orchestration/plans/plan-steps.js';
 import { POWER_OPERATIONS, powerSteps } from '../../apps/api/src/orchestration/power/power-steps.js';

@@ -19,7 +19,7 @@ const EXCEPTIONS = {
   // Extends the nodes' grace period after an outage of the API, and lies below their repository.
   'platform/api-processes/api-processes.ts': /^node$/,
   // One statement records a failover in both tables.
-  'drvms/state/drvm.repository.ts': /^slice$/,
+  'drvms/repositories/drvm.repository.ts': /^slice$/,
   // One statement records a heartbeat on the node, or on its channel while the node's row is locked.
   'cluster/nodes/node.repository.ts': /^agent_channel$/,
   // Updates the identity of attached devices with the devices themselves, and lies below their repository.
@@ -57,7 +57,7 @@ test('one file writes to each table', () => {
 });
 
 test.each([
-  ['drvm', 'drvms/state/drvm.repository.ts'],
+  ['drvm', 'drvms/repositories/drvm.repository.ts'],
   ['slice', 'cluster/slices/slice.repository.ts'],
   ['node', 'cluster/nodes/node.repository.ts'],
   ['app_user', 'identity/auth/user.repository.ts'],

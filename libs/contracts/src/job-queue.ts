@@ -175,7 +175,7 @@ export const UnfitJob = z.object({ job: z.int(), name: z.string(), user: z.strin
 export type UnfitJob = z.infer<typeof UnfitJob>;
 
 /** Room that the queue keeps free for tasks that are about to move. */
-export const QueueLease = z.object({
+export const RoomClaim = z.object({
   /** No job starts or continues on these nodes. */
   closed: z.array(z.string()),
   /** The tasks that are still on `from` (all, or `pids`) also count on `to`, or without it wherever they fit. */
@@ -183,7 +183,7 @@ export const QueueLease = z.object({
     z.object({ from: z.string(), to: z.string().optional(), pids: z.array(z.int()).optional() }),
   ),
 });
-export type QueueLease = z.infer<typeof QueueLease>;
+export type RoomClaim = z.infer<typeof RoomClaim>;
 
 /** How a slice is emptied. Each of its tasks is in exactly one list. */
 export const JobDrainPlan = z.object({
@@ -316,10 +316,10 @@ export const JobMethods = {
     params: z.object({ node: z.string() }),
     result: z.array(z.int()),
   },
-  /** Sets or renews the lease with this key. A duration of 0 ends it. A new primary has no leases. */
+  /** Sets or renews the claim with this key. A duration of 0 ends it. A new primary has no claims. */
   'job.reserve': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
-    params: QueueLease.extend({ key: z.string().max(200), durationMs: z.int().min(0).max(60_000) }),
+    params: RoomClaim.extend({ key: z.string().max(200), durationMs: z.int().min(0).max(60_000) }),
     result: z.object({}),
   },
   /**

@@ -1,5 +1,5 @@
 /*
- * Carries out a list of actions, each a name and its arguments. jobs/actions.ts describes and builds them. They come in a
+ * Carries out a list of actions, each a name and its arguments. jobs/running/actions.ts describes and builds them. They come in a
  * response of the primary, or as the arguments of `drvs-job`.
  */
 #include "job.h"

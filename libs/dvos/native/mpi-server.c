@@ -40,7 +40,7 @@ static void add_member(const char *host) {
   *member = (Member){.host = host, .node = neighbour ? neighbour->node : world.nodes++, .local = neighbour ? neighbour->local + 1 : 0};
 }
 
-/* DRVS_STEP_RANKS has the address of this task, and then the host of each rank. See jobs/mpi-variables.ts. */
+/* DRVS_STEP_RANKS has the address of this task, and then the host of each rank. See jobs/running/mpi-variables.ts. */
 void mpi_open(void) {
   if (!getenv("DRVS_STEP_RANKS")) return;
   char *hosts = strdup(getenv("DRVS_STEP_RANKS")), *address = strsep(&hosts, " ");

@@ -1,7 +1,8 @@
 /** Keeps the owners and shares of a course's DRVMs in line with its people. No file is deleted. */
+
+import { drvmRepository } from '../drvms/repositories/drvm.repository.js';
+import { shareRepository } from '../drvms/repositories/share.repository.js';
 import { addManagers } from '../drvms/sharing/sharing.service.js';
-import { drvmRepository } from '../drvms/state/drvm.repository.js';
-import { shareRepository } from '../drvms/state/share.repository.js';
 import { leaveGroup } from '../identity/groups/groups.service.js';
 import { requireNotQuarantined } from '../operations/quarantine-guard.js';
 import type { Transaction } from '../platform/database/database.js';

@@ -1,10 +1,10 @@
 import type { CourseEnvironmentView, OperationView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { environmentRepository, environmentViews } from '../drvms/environments/environment.repository.js';
-import { EnvironmentExecutor } from '../drvms/environments/environment-executor.js';
-import type { Software } from '../drvms/environments/environment-requests.js';
-import { EnvironmentsService } from '../drvms/environments/environments.service.js';
-import { environmentOf, requireEnvironmentKind } from '../drvms/state/drvm-environment.js';
+import { environmentOf, requireEnvironmentKind } from '../drvms/model/drvm-environment.js';
+import { environmentRepository, environmentViews } from '../environments/environment.repository.js';
+import { EnvironmentExecutor } from '../environments/environment-executor.js';
+import type { Software } from '../environments/environment-requests.js';
+import { EnvironmentsService } from '../environments/environments.service.js';
 import type { Prisma } from '../gen/client.js';
 import type { Actor } from '../platform/access/actor.js';
 import { Database, type Transaction } from '../platform/database/database.js';

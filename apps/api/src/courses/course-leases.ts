@@ -1,9 +1,9 @@
 /** A course's end is the lease of each of its DRVMs. The lease loop stops them, and deletes them after the keep period. */
 
 import { capabilitiesOf } from '@drvs/contracts';
+import { marksBehind } from '../drvms/model/lease-warnings.js';
 import { keepAndIdleColumns, LeaseTerms } from '../drvms/placement/lease-request.js';
-import { leaseRepository } from '../drvms/state/lease.repository.js';
-import { marksBehind } from '../drvms/state/lease-warnings.js';
+import { leaseRepository } from '../drvms/repositories/lease.repository.js';
 import type { Transaction } from '../platform/database/database.js';
 import type { CourseRow } from './course.repository.js';
 

@@ -1,7 +1,7 @@
 import { CourseEnvironmentView, CourseQuotaView, type OperationView } from '@drvs/contracts';
 import { Delete, Get, Param, Post, Put } from '@nestjs/common';
-import { Software } from '../drvms/environments/environment-requests.js';
-import { BUILD_PROBLEMS } from '../drvms/environments/environments.controller.js';
+import { Software } from '../environments/environment-requests.js';
+import { BUILD_PROBLEMS } from '../environments/environments.controller.js';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { ParsedBody } from '../platform/http/zod.pipe.js';

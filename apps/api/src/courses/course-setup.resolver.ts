@@ -1,7 +1,7 @@
 import { CourseEnvironmentView, CourseQuotaView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { Software } from '../drvms/environments/environment-requests.js';
-import { SoftwareInput } from '../drvms/environments/environments.resolver.js';
+import { Software } from '../environments/environment-requests.js';
+import { SoftwareInput } from '../environments/environments.resolver.js';
 import { Operation, operationObject } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';

@@ -1,8 +1,8 @@
 import { Module } from '@nestjs/common';
-import { EnvironmentsModule } from '../drvms/environments/environments.module.js';
 import { DrvmsModule } from '../drvms/lifecycle/drvms.module.js';
 import { ProcessesModule } from '../drvms/processes/processes.module.js';
 import { TemplatesModule } from '../drvms/templates/templates.module.js';
+import { EnvironmentsModule } from '../environments/environments.module.js';
 import { LinksModule } from '../identity/links/links.module.js';
 import { OperationsModule } from '../operations/operations.module.js';
 import { AssignmentsService } from './assignments.service.js';

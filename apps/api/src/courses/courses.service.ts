@@ -15,10 +15,10 @@ import { findTenant } from '../identity/tenants/tenants.service.js';
 import type { Actor } from '../platform/access/actor.js';
 import { mayDo, type Permission, requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
+import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { requireGeneration } from '../platform/http/etag.js';
 import { keyset } from '../platform/http/paging.js';
-import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import {
   type CourseRow,
   courseRepository,

@@ -3,10 +3,10 @@ import { CollectionView, DrvsError, DvosKind, hasOfflineFiles, msg } from '@drvs
 import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Prisma } from '../gen/client.js';
+import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../platform/background-jobs/recurring.js';
+import { RecurringService } from '../platform/background-jobs/recurring-service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
-import { LedgerSession } from '../platform/jobs/ledger-session.js';
-import { Recurring } from '../platform/jobs/recurring.js';
-import { RecurringService } from '../platform/jobs/recurring-service.js';
 import { assignmentRepository } from './assignment.repository.js';
 import { type Call, contentOf, DrvmVisits, isFileChanged, statOf, VISITS_AT_ONCE } from './drvm-visits.js';
 import { handedOutVersions, type WorkEntry, WorkFolder } from './work-folder.js';

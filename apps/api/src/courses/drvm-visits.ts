@@ -12,18 +12,18 @@ import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
 import { nodeState } from '../cluster/nodes/node-view.js';
-import { requireNothingUnderWay } from '../drvms/containers/change-records.js';
 import { readPieces } from '../drvms/files/file-pieces.js';
 import { refuseUnfinishedRestore } from '../drvms/lifecycle/start-request.js';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../drvms/model/drvm-view.js';
+import { PoolFiles } from '../drvms/pool/pool-files.js';
 import { PrimaryService } from '../drvms/processes/primary.service.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../drvms/state/drvm-view.js';
-import { PoolFiles } from '../drvms/state/pool-files.js';
+import { requireNothingUnderWay } from '../drvms/slice-changes/change-records.js';
 import type { Prisma } from '../gen/client.js';
 import { OperationsService } from '../operations/operations.service.js';
 import { SYSTEM } from '../platform/access/actor.js';
+import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
 import { Database } from '../platform/database/database.js';
-import { LedgerSession } from '../platform/jobs/ledger-session.js';
 
 /** DRVMs that one hand-out or collection has open at once. */
 export const VISITS_AT_ONCE = 3;

@@ -8,14 +8,14 @@
 
 import { type CourseImportView, type CourseRowView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { environmentRepository } from '../drvms/environments/environment.repository.js';
 import { MAX_BATCH_SIZE } from '../drvms/lifecycle/drvm-batch.js';
 import { DrvmCreationService } from '../drvms/lifecycle/drvm-creation.service.js';
+import { environmentOf } from '../drvms/model/drvm-environment.js';
 import { defaultWarnings } from '../drvms/placement/drvm-defaults.js';
 import { tenantAsked } from '../drvms/placement/drvm-request.js';
 import { addManagers } from '../drvms/sharing/sharing.service.js';
-import { environmentOf } from '../drvms/state/drvm-environment.js';
 import { TemplatesService } from '../drvms/templates/templates.service.js';
+import { environmentRepository } from '../environments/environment.repository.js';
 import type { Prisma } from '../gen/client.js';
 import { userRepository } from '../identity/auth/user.repository.js';
 import { createGroup, joinGroup } from '../identity/groups/groups.service.js';

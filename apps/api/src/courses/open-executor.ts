@@ -5,8 +5,8 @@ import { LifecycleExecutor } from '../drvms/lifecycle/lifecycle-executor.js';
 import { OperationHandlers } from '../operations/operation-handlers.js';
 import { once, type PlannedStep, stepsOf } from '../operations/operation-plan.js';
 import type { OperationContext, Rollback, StepExecutor, StepOutcome } from '../operations/step-executor.js';
-import { LedgerSession } from '../platform/jobs/ledger-session.js';
-import type { NodeJobOptions } from '../platform/jobs/node-jobs.js';
+import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
+import type { NodeJobOptions } from '../platform/background-jobs/node-jobs.js';
 
 const STEP_DEADLINE_MS = 30_000;
 const CHECK_EVERY_MS = 100;

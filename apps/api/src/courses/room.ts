@@ -1,9 +1,9 @@
 import { DrvsError } from '@drvs/contracts';
+import { requireEnvironment } from '../drvms/model/drvm-environment.js';
+import { withPinnedImage } from '../drvms/model/drvm-image.js';
 import { clusterSnapshot } from '../drvms/placement/cluster-snapshot.js';
 import { placementRequestOf, type SettledDrvm, withoutNodes } from '../drvms/placement/drvm-request.js';
 import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../drvms/placement/on-demand.js';
-import { requireEnvironment } from '../drvms/state/drvm-environment.js';
-import { withPinnedImage } from '../drvms/state/drvm-image.js';
 import { requireAllowedDvos } from '../identity/tenants/allowed-dvos.js';
 import { requireQuota } from '../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../identity/tenants/tenants.service.js';

@@ -4,10 +4,10 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
+import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
 import { Database } from '../platform/database/database.js';
 import { decodeCursor, encodeCursor } from '../platform/http/paging.js';
 import { isId } from '../platform/http/reference.js';
-import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { hasEnded } from './state-machine.js';
 
 /** Lines kept of one operation; a plan of hundreds of moves has a few each. */

@@ -1,11 +1,11 @@
 import { OPERATIONS_QUEUE, OperationJob } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Worker } from 'bullmq';
+import { JobsService } from '../platform/background-jobs/jobs.service.js';
+import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../platform/background-jobs/recurring.js';
+import { RecurringService } from '../platform/background-jobs/recurring-service.js';
 import { Database } from '../platform/database/database.js';
-import { JobsService } from '../platform/jobs/jobs.service.js';
-import { LedgerSession } from '../platform/jobs/ledger-session.js';
-import { Recurring } from '../platform/jobs/recurring.js';
-import { RecurringService } from '../platform/jobs/recurring-service.js';
 import { OperationAdmission } from './operation-admission.js';
 import { OperationRunner } from './operation-runner.js';
 

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import type { NodeJobOptions } from '../platform/jobs/node-jobs.js';
-import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
+import type { NodeJobOptions } from '../platform/background-jobs/node-jobs.js';
+import { TRANSIENT_ERRORS } from '../platform/background-jobs/transient-errors.js';
 
 export interface Clock {
   nowMs(): number;

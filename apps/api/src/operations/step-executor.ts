@@ -1,8 +1,8 @@
 import type { DrvsError, OperationKind } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
+import type { NodeJobOptions } from '../platform/background-jobs/node-jobs.js';
 import type { Transaction } from '../platform/database/database.js';
 import type { NewEvent } from '../platform/events/record-event.js';
-import type { NodeJobOptions } from '../platform/jobs/node-jobs.js';
 import type { PlannedSlice, PlannedStep } from './operation-plan.js';
 import type { OperationWithSteps } from './operation-view.js';
 

@@ -2,8 +2,8 @@
 import { DrvsError, environmentPrefix, msg } from '@drvs/contracts';
 import { environmentsOf, type SoftwareSpec } from '../supervisor/primary/software-environment.js';
 import type { TaskTable } from '../supervisor/primary/task-table.js';
-import type { Submission } from './jobs/job-record.js';
-import type { JobTable } from './jobs/job-table.js';
+import type { Submission } from './jobs/records/job-record.js';
+import type { JobTable } from './jobs/records/job-table.js';
 
 export const offers = (spec: SoftwareSpec | undefined, name: string): boolean =>
   environmentsOf(spec).some((each) => each.name === name);

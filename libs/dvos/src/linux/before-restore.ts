@@ -1,9 +1,9 @@
 /** What must be durable before a restore replaces `/home`: nothing that began with the former files may go on with the restored ones. */
 import type { Parts } from '../supervisor/primary/parts.js';
-import { changeJobs } from './jobs/job-control.js';
+import { changeJobs } from './jobs/commands/job-control.js';
 import type { JobDeps } from './jobs/job-deps.js';
-import { holdForOwner } from './jobs/job-record.js';
-import type { Runs } from './jobs/runs.js';
+import { holdForOwner } from './jobs/records/job-record.js';
+import type { Runs } from './jobs/running/runs.js';
 import { isRestored } from './queue-backup.js';
 
 const HELD = 'held because /home was restored from a backup';

@@ -7,8 +7,8 @@ import { Supervisor, type SupervisorKind, type SupervisorParts } from '../superv
 import { activatedEnvironments } from './activated-environments.js';
 import { writeEnvironmentCommands } from './environment-commands.js';
 import { writeEnvironmentSettings } from './environment-settings.js';
-import { JobTable } from './jobs/job-table.js';
-import { lastUsageAt } from './jobs/usage-meter.js';
+import { lastUsageAt } from './jobs/accounting/usage-meter.js';
+import { JobTable } from './jobs/records/job-table.js';
 import { SliceMigration } from './migration/slice-migration.js';
 import { LinuxPrimary } from './primary.js';
 

@@ -3,7 +3,7 @@ import { MAX_HEADER_BYTES, taskAddress } from '@drvs/contracts';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { MockSlices } from '../../../../test/support/mock-slices.js';
 import { RouteTable } from './host/route-table.js';
-import { jobSlices } from './jobs/capacity.js';
+import { jobSlices } from './jobs/scheduling/capacity.js';
 
 jest.setTimeout(60_000);
 

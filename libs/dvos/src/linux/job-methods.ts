@@ -4,23 +4,23 @@ import { msg } from '@drvs/contracts';
 import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
-import type { Borrowing } from './jobs/borrowing.js';
-import { totalChargeOf } from './jobs/budgets.js';
-import { unfitAfterDrain } from './jobs/capacity.js';
-import { type DrainDeps, planDrain } from './jobs/drain-plan.js';
-import { changeJobs, controlJobs } from './jobs/job-control.js';
-import { setDetail } from './jobs/job-detail.js';
+import { totalChargeOf } from './jobs/accounting/budgets.js';
+import { jobReport } from './jobs/accounting/job-report.js';
+import { projectsOf } from './jobs/accounting/projects.js';
+import { dailyUsageOf, type UsageMeter } from './jobs/accounting/usage-meter.js';
+import { changeJobs, controlJobs } from './jobs/commands/job-control.js';
+import { type JobActor, requireOwnJobs } from './jobs/commands/job-rights.js';
+import { type DrainDeps, planDrain } from './jobs/drain/drain-plan.js';
 import { unknownJob } from './jobs/job-error.js';
-import { outputOf } from './jobs/job-output.js';
-import { hasEnded, type Job } from './jobs/job-record.js';
-import { jobReport } from './jobs/job-report.js';
-import { type JobActor, requireOwnJobs } from './jobs/job-rights.js';
-import { jobRow } from './jobs/job-row.js';
-import type { Selection } from './jobs/job-table.js';
-import { tasksOf } from './jobs/job-tasks.js';
-import { roomsToLend } from './jobs/loans.js';
-import { projectsOf } from './jobs/projects.js';
-import { dailyUsageOf, type UsageMeter } from './jobs/usage-meter.js';
+import type { Borrowing } from './jobs/loans/borrowing.js';
+import { roomsToLend } from './jobs/loans/loans.js';
+import { setDetail } from './jobs/records/job-detail.js';
+import { hasEnded, type Job } from './jobs/records/job-record.js';
+import { jobRow } from './jobs/records/job-row.js';
+import type { Selection } from './jobs/records/job-table.js';
+import { outputOf } from './jobs/running/job-output.js';
+import { tasksOf } from './jobs/running/job-tasks.js';
+import { unfitAfterDrain } from './jobs/scheduling/capacity.js';
 import type { QueueBackupMethods } from './queue-backup.js';
 import type { SlurmDeps } from './slurm/invocation.js';
 
@@ -117,7 +117,7 @@ export function jobMethods(
       return there.map(({ id }) => id);
     },
     'job.reserve'({ key, durationMs, closed, arrivals }) {
-      deps.scheduling.leases.set(key, { closed, arrivals }, durationMs);
+      deps.scheduling.claims.set(key, { closed, arrivals }, durationMs);
       return {};
     },
     'job.planDrain': (params) => planDrain(deps, params),

@@ -5,10 +5,10 @@ import { resolve } from 'node:path/posix';
 import { DrvsError, homeOf, type JobScript, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
 import type { Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
+import { denied } from './jobs/commands/job-rights.js';
 import { JobError } from './jobs/job-error.js';
-import type { Payload } from './jobs/job-payloads.js';
-import type { Job } from './jobs/job-record.js';
-import { denied } from './jobs/job-rights.js';
+import type { Payload } from './jobs/records/job-payloads.js';
+import type { Job } from './jobs/records/job-record.js';
 import type { Invocation, SlurmDeps } from './slurm/invocation.js';
 import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
 

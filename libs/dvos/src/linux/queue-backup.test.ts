@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, test } from '@jest/globals';
-import { JobTable } from './jobs/job-table.js';
+import { JobTable } from './jobs/records/job-table.js';
 import { queueBackupMethods } from './queue-backup.js';
 
 const root = mkdtempSync(`${tmpdir()}/drvs-queue-`);

@@ -4,11 +4,11 @@ import { z } from 'zod';
 import type { OptionalMethods } from '../driver/methods.js';
 import { unless } from '../supervisor/files/directory.js';
 import type { People } from '../supervisor/people/people.js';
-import { Dependencies } from './jobs/dependencies.js';
-import { setDetail } from './jobs/job-detail.js';
-import { Payload } from './jobs/job-payloads.js';
-import { countOf, hasEnded, holdForOwner, Job, Submission } from './jobs/job-record.js';
-import type { JobTable } from './jobs/job-table.js';
+import { setDetail } from './jobs/records/job-detail.js';
+import { Payload } from './jobs/records/job-payloads.js';
+import { countOf, hasEnded, holdForOwner, Job, Submission } from './jobs/records/job-record.js';
+import type { JobTable } from './jobs/records/job-table.js';
+import { Dependencies } from './jobs/scheduling/dependencies.js';
 
 /** A page ends with the submission that reaches either limit. */
 const PAGE_LENGTH = 512 * 1_024;

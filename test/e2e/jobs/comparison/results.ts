@@ -1,7 +1,7 @@
 // Writes cases to a folder, and reads what a run has left there. Job ids, host names and GPU numbers become positions.
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { parseHosts } from '../../../../libs/dvos/src/linux/jobs/ranges.js';
+import { parseHosts } from '../../../../libs/dvos/src/linux/jobs/commands/ranges.js';
 import { CASES_FOLDER, type Case } from './generate.js';
 
 /** By subject, such as `job A.0`, `file old.out` or `step1 of A, task 0`, and then by field. */

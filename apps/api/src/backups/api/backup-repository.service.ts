@@ -1,6 +1,6 @@
 import { type BackupRepositoryView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { BACKUP_KINDS } from '../../drvms/state/backup-work.js';
+import { BACKUP_KINDS } from '../../drvms/lifecycle/backup-work.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';

@@ -1,9 +1,9 @@
 import { Module } from '@nestjs/common';
 import { LinksModule } from '../../cluster/agents/links.module.js';
-import { EnvironmentsModule } from '../../drvms/environments/environments.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
+import { EnvironmentsModule } from '../../environments/environments.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
 import { BackupExecutor } from '../steps/backup-executor.js';

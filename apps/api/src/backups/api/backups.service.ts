@@ -8,10 +8,10 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
+import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../../drvms/lifecycle/backup-work.js';
 import { DrvmsService } from '../../drvms/lifecycle/drvms.service.js';
-import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../../drvms/state/backup-work.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../../drvms/state/drvm-view.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../../drvms/model/drvm-view.js';
+import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
 import type { Backup, Prisma } from '../../gen/client.js';
 import { type OperationRequest, OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';

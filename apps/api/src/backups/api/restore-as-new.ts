@@ -1,9 +1,9 @@
 import { DrvsError, type ErrorCode, type OperationView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import type { BackupWork } from '../../drvms/lifecycle/backup-work.js';
 import { DrvmCreationService } from '../../drvms/lifecycle/drvm-creation.service.js';
+import { recordedOwnerId } from '../../drvms/model/drvm-owner.js';
 import { NewDrvm, tenantAsked } from '../../drvms/placement/drvm-request.js';
-import type { BackupWork } from '../../drvms/state/backup-work.js';
-import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { readTenant } from '../../identity/tenants/tenants.service.js';
 import type { Named } from '../../identity/users/department-users.js';

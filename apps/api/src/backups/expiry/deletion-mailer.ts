@@ -1,11 +1,11 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { mailNotices, type Notice } from '../../drvms/leases/lease-notices.js';
-import { deletionTimeOf } from '../../drvms/state/lease-warnings.js';
+import { deletionTimeOf } from '../../drvms/model/lease-warnings.js';
 import type { FinalBackup } from '../../gen/client.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { finalBackupRepository } from './final-backup.repository.js';
 

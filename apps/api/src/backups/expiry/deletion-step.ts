@@ -1,6 +1,6 @@
 /** The next step towards the deletion of a DRVM whose keep period is over, as a pure function of its latest operation. */
 import { z } from 'zod';
-import { BackupWork } from '../../drvms/state/backup-work.js';
+import { BackupWork } from '../../drvms/lifecycle/backup-work.js';
 import type { Operation } from '../../gen/client.js';
 
 const MINUTE_MS = 60_000;

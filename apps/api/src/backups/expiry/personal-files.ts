@@ -1,7 +1,7 @@
 /** One person's part of a backup of a DRVM with personal or site accounts. */
 import { type ArchiveEntry, homeOf, SHARED_FOLDER, StoredAccount, TASK_UID } from '@drvs/contracts';
 import { z } from 'zod';
-import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
+import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
 import type { PieceReader } from '../repository/incremental/read-files.js';
 import type { Manifest } from '../repository/stored-backup.js';
 import { isLastPiece, type Piece } from '../repository/tar.js';

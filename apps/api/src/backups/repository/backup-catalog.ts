@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ArchiveBatch, type BackupView, DrvsError, msg } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
-import { BACKUP_KINDS } from '../../drvms/state/backup-work.js';
+import { BACKUP_KINDS } from '../../drvms/lifecycle/backup-work.js';
 import type { Backup, BackupState, Prisma } from '../../gen/client.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { readFiles, readPart } from './incremental/read-files.js';

@@ -14,7 +14,7 @@ import {
   valueOr,
 } from '@drvs/contracts';
 import { z } from 'zod';
-import { isRequested } from '../../drvms/environments/requested.js';
+import { isRequested } from '../../environments/requested.js';
 import type { Listing, Restic, ResticSnapshot } from './restic.js';
 import { fromTar, toTar } from './tar.js';
 

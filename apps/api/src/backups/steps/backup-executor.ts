@@ -8,10 +8,10 @@ import {
 } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { CONTROL_PLANE } from '../../drvms/lifecycle/backup-work.js';
 import { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
 import { refuseUnfinishedRestore } from '../../drvms/lifecycle/start-request.js';
-import { CONTROL_PLANE } from '../../drvms/state/backup-work.js';
-import { drvmRepository } from '../../drvms/state/drvm.repository.js';
+import { drvmRepository } from '../../drvms/repositories/drvm.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type {
   OperationContext,
@@ -19,11 +19,11 @@ import type {
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { unconfirmedRestore } from '../../platform/database/restore-detection.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { exportControlPlane } from '../control-plane/control-plane.js';
 import { DEFAULT_RETENTION, scheduledSubjects } from '../repository/active-schedule.js';

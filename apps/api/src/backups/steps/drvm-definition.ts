@@ -1,11 +1,11 @@
 import { capabilitiesOf, GuestOptions } from '@drvs/contracts';
 import { z } from 'zod';
+import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
+import { recordedOwnerId } from '../../drvms/model/drvm-owner.js';
+import type { DrvmRow } from '../../drvms/model/drvm-view.js';
+import { vmSpecOf } from '../../drvms/model/vm-spec.js';
 import { NewDrvm, type SettledDrvm } from '../../drvms/placement/drvm-request.js';
-import { ceilingOf } from '../../drvms/state/container-spec.js';
-import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
-import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
-import type { DrvmRow } from '../../drvms/state/drvm-view.js';
-import { vmSpecOf } from '../../drvms/state/vm-spec.js';
+import { ceilingOf } from '../../drvms/specs/container-spec.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import type { Manifest } from '../repository/stored-backup.js';

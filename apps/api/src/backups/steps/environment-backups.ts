@@ -1,6 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { EnvironmentsService } from '../../drvms/environments/environments.service.js';
+import { EnvironmentsService } from '../../environments/environments.service.js';
 import type { Named } from '../../identity/users/department-users.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';

@@ -1,8 +1,8 @@
 /** The backup of a `linux` DRVM, which builds on its previous backup and outlasts the maintenance of its nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type ErrorCode, msg, OpenForWriting } from '@drvs/contracts';
-import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
+import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { isPresent } from '../../platform/resources/parking.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
 import { writeChanges } from '../repository/incremental/write-changes.js';

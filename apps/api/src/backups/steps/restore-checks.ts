@@ -1,10 +1,10 @@
 /** What makes a restore fail, and can be known before a DRVM is stopped or created for it. */
 
 import { capabilitiesOf, DrvsError, msg, NODE_DOWN_AFTER_MS, usableDiskGiB } from '@drvs/contracts';
-import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
-import type { DrvmRow } from '../../drvms/state/drvm-view.js';
-import { primarySliceOf } from '../../drvms/state/primary-slice.js';
-import { vmSpecOf } from '../../drvms/state/vm-spec.js';
+import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
+import type { DrvmRow } from '../../drvms/model/drvm-view.js';
+import { primarySliceOf } from '../../drvms/model/primary-slice.js';
+import { vmSpecOf } from '../../drvms/model/vm-spec.js';
 import { isPresent } from '../../platform/resources/parking.js';
 import { lengthOf, type Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';

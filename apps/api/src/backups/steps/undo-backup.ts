@@ -1,7 +1,7 @@
 /** The backup that a restore in place makes of the files that it replaces. Restoring it undoes the restore. */
 import { DrvsError, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
+import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { newId } from '../../platform/database/new-id.js';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
 import type { Restic } from '../repository/restic.js';
 import type { About } from '../repository/stored-backup.js';

@@ -1,10 +1,10 @@
 import { DrvsError, msg, type NodeCheck, type NodeCheckItem, textFields } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma } from '../../gen/client.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { nodeRepository } from '../nodes/node.repository.js';
 import type { AgentCalls, AgentLink } from './agent-link.js';
 import { AgentLinks } from './agent-links.js';

@@ -1,7 +1,7 @@
 import { Injectable, Logger } from '@nestjs/common';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { PowerService } from './power.service.js';
 
 const POLL_INTERVAL_MS = 1_000;

@@ -3,13 +3,13 @@ import { DrvsError, msg, type PowerState, reviveMessage, textFields } from '@drv
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import type { NodePower, Prisma } from '../../gen/client.js';
+import { JobsService } from '../../platform/background-jobs/jobs.service.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { JobsService } from '../../platform/jobs/jobs.service.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { cordon } from '../nodes/cordon.js';
 import { nodeRepository } from '../nodes/node.repository.js';
 import { nodeState, occupies } from '../nodes/node-view.js';

@@ -2,8 +2,8 @@ import { type AgentJob, AgentJobs, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database } from '../../platform/database/database.js';
+import { readGuestStopMs } from '../model/vm-spec.js';
 import { CopyVerdicts } from '../quarantine/copy-verdicts.js';
-import { readGuestStopMs } from '../state/vm-spec.js';
 
 /** Longer than an agent needs when all is well; the operation's own deadline is the one that the user sees. */
 const TIMEOUT_MS: Readonly<Record<Exclude<AgentJob, 'process.migrate'>, number>> = {

@@ -7,9 +7,9 @@ import { EnrolmentController } from '../../cluster/enrolment/enrolment.controlle
 import { EnrolmentService } from '../../cluster/enrolment/enrolment.service.js';
 import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { QuarantineModule } from '../quarantine/quarantine.module.js';
 import { RunsModule } from '../runs/runs.module.js';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { AgentJobProcessor } from './agent-jobs.js';
 import { AgentsService } from './agents.service.js';
 import { NodeLiveness } from './node-liveness.js';

@@ -2,7 +2,7 @@ import type { ContainerEvent } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Transaction } from '../../platform/database/database.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
-import { peopleSettingsOf } from '../state/drvm-people.js';
+import { peopleSettingsOf } from '../access/drvm-people.js';
 
 /** To one address. More is dropped, so that a large array cannot flood the site's mail server. */
 const MAX_MAILS_PER_HOUR = 200;

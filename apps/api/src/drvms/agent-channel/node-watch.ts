@@ -1,11 +1,11 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
 import { type NewEvent, recordEvents } from '../../platform/events/record-event.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
-import { DrvmConditions } from '../state/drvm-conditions.js';
+import { DrvmConditions } from '../conditions/drvm-conditions.js';
 
 const POLL_INTERVAL_MS = 2_000;
 const KINDS = { up: 'node.up', down: 'node.down' } as const;

@@ -9,9 +9,9 @@ import { SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
 import { isPresent, PRESENT } from '../../platform/resources/parking.js';
+import { onDrvm } from '../model/drvm-view.js';
 import { CopyReview } from '../quarantine/copy-review.js';
-import { findSpecifiedDrvm, specOf } from '../state/container-spec.js';
-import { onDrvm } from '../state/drvm-view.js';
+import { findSpecifiedDrvm, specOf } from '../specs/container-spec.js';
 
 /** After an attempt to bring a DRVM to its wanted state, the next waits this long, and twice as long each time. */
 const FIRST_BACKOFF_MS = 5_000;

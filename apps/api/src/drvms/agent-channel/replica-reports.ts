@@ -1,7 +1,7 @@
 import type { ContainerState } from '@drvs/contracts';
 import type { Database } from '../../platform/database/database.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import type { ReplicaReport } from '../state/protection.js';
+import type { ReplicaReport } from '../model/protection.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
 
 const MAX_ERROR_LENGTH = 500;
 

@@ -1,7 +1,7 @@
 import type { StorageVersion } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Database } from '../../platform/database/database.js';
-import { drvmRepository } from '../state/drvm.repository.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
 
 export interface VersionReport {
   nodeId: string;

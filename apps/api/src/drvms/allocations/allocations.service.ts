@@ -7,7 +7,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { keyset, PageQuery } from '../../platform/http/paging.js';
-import { findDrvm } from '../state/drvm-view.js';
+import { findDrvm } from '../model/drvm-view.js';
 
 export const AllocationQuery = PageQuery.extend({
   node: z.string().max(100).optional(),

@@ -10,7 +10,7 @@ import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database } from '../../platform/database/database.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 
 /** Each takes a probe of the segment. */
 const MAX_TRIED = 8;

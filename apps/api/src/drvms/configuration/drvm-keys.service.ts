@@ -13,11 +13,11 @@ import { createAuthority, signMember } from '../../platform/certificates/authori
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { isPresent } from '../../platform/resources/parking.js';
-import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { findDrvm } from '../state/drvm-view.js';
-import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
-import { sendSpec } from '../state/send-spec.js';
+import { findDrvm } from '../model/drvm-view.js';
+import { openAuthority, sealedAuthority } from '../model/sealed-authority.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../specs/container-spec.js';
+import { sendSpec } from '../specs/send-spec.js';
 
 const CALL = { timeoutMs: 30_000 };
 

@@ -7,10 +7,10 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { tuningOf, WITH_SPEC } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { findDrvm } from '../state/drvm-view.js';
-import { SpecPush } from '../state/spec-push.js';
+import { findDrvm } from '../model/drvm-view.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { tuningOf, WITH_SPEC } from '../specs/container-spec.js';
+import { SpecPush } from '../specs/spec-push.js';
 
 /** A node that takes longer is shown without a load. */
 const LOAD_TIMEOUT_MS = 3_000;

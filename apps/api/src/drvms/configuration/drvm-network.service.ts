@@ -21,11 +21,11 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { addressColumns, addressOf } from '../state/drvm-address.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { portRepository } from '../state/port.repository.js';
-import { SpecPush } from '../state/spec-push.js';
+import { addressColumns, addressOf } from '../model/drvm-address.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { portRepository } from '../repositories/port.repository.js';
+import { SpecPush } from '../specs/spec-push.js';
 import { AddressChoice } from './address-choice.js';
 import { addsRange, requireOutboundOn } from './outbound-check.js';
 

@@ -8,12 +8,12 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { nodeTermsOf } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
 import {
   type AffinityRule,
   brokenRules,

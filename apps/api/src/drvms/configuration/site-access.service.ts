@@ -21,7 +21,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
-import { SpecPush } from '../state/spec-push.js';
+import { SpecPush } from '../specs/spec-push.js';
 import { addsRange, requireOutboundOn } from './outbound-check.js';
 
 const CALLS_AT_ONCE = 16;

@@ -1,8 +1,8 @@
 import { ConsoleFirst, ConsoleSize, DrvsError } from '@drvs/contracts';
 import type { WebSocket } from 'ws';
 import { parseJson } from '../../platform/http/valid-input.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 import type { PrimaryService } from '../processes/primary.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
 import { SocketSession } from './socket-session.js';
 
 /** What is typed and not taken yet; the WebSocket is not read while there is more. */

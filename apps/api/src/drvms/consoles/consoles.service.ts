@@ -5,9 +5,9 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 import { closedNodes, nodesToAvoid, requireOpen } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
 
 /** From the response to the opening of the WebSocket. */
 const TICKET_FOR_MS = 30_000;

@@ -1,6 +1,6 @@
 import { Module } from '@nestjs/common';
 import { NodesModule } from '../../cluster/nodes/nodes.module.js';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { DevicesController } from './devices.controller.js';
 import { DevicesService } from './devices.service.js';
 

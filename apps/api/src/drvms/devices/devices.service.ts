@@ -17,10 +17,10 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { isId } from '../../platform/http/reference.js';
-import { givenOf } from '../state/container-spec.js';
-import { deviceRepository } from '../state/device.repository.js';
-import { findDrvm } from '../state/drvm-view.js';
-import { SpecPush } from '../state/spec-push.js';
+import { findDrvm } from '../model/drvm-view.js';
+import { deviceRepository } from '../repositories/device.repository.js';
+import { givenOf } from '../specs/container-spec.js';
+import { SpecPush } from '../specs/spec-push.js';
 
 const WITH_HOLDER = {
   node: { select: { name: true } },

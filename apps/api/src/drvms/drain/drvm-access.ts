@@ -1,7 +1,7 @@
 import type { ContainerMethod, ProcessRow } from '@drvs/contracts';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import type { SpecifiedDrvm } from '../state/container-spec.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
+import type { SpecifiedDrvm } from '../specs/container-spec.js';
 
 export interface MoveOptions extends NodeJobOptions {
   /** The running operation that the work belongs to. */

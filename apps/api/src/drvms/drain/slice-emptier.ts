@@ -2,20 +2,20 @@
  * The loop that empties a slice into the other slices of its DRVM. Each round lists what is left, gets a plan for it, and
  * carries that out:
  *
- *     list the tasks ─▶ plan ─▶ lease the room ─▶ save jobs ─▶ move tasks ─▶ list again
+ *     list the tasks ─▶ plan ─▶ claim the room ─▶ save jobs ─▶ move tasks ─▶ list again
  *
  * In a `linux` DRVM, the job queue makes the plan. The other kinds have no queue, and use `spreadProcesses`.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, DrvsError, type JobDrainPlan, type ProcessRow } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
-import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
-import { isHeard } from '../state/pool-failover.js';
-import { primarySliceOf } from '../state/primary-slice.js';
+import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { isHeard } from '../pool/pool-failover.js';
+import { isEvicted, type SpecifiedDrvm } from '../specs/container-spec.js';
 import { DrvmAccess, type MoveOptions, type Slices } from './drvm-access.js';
 import { Mover } from './mover.js';
-import { QueueLeases } from './queue-leases.js';
+import { RoomClaims } from './room-claims.js';
 import { addMoves, NOTHING_MOVED, type SliceMove } from './slice-move.js';
 import { roomsOf, spreadProcesses } from './spread-processes.js';
 
@@ -77,7 +77,7 @@ export class SliceEmptier {
   constructor(
     private readonly access: DrvmAccess,
     private readonly mover: Mover,
-    private readonly leases: QueueLeases,
+    private readonly claims: RoomClaims,
   ) {}
 
   /** Without `forcedTo`, it does nothing unless the DRVM has a running queue. */
@@ -158,7 +158,7 @@ export class SliceEmptier {
     return this.#follow(slice, plan, options);
   }
 
-  /** Carries out the queue's plan, under a lease that keeps waiting jobs out of the room. */
+  /** Carries out the queue's plan, under a claim that keeps waiting jobs out of the room. */
   #follow(slice: Emptying, plan: JobDrainPlan, options: MoveOptions): Promise<Round> {
     const { drvmId, node, pids } = slice;
     const moves = plan.moves.filter(({ pid }) => pids?.includes(pid) ?? true);
@@ -173,7 +173,7 @@ export class SliceEmptier {
     };
     const refusals: Round['refusals'] = plan.waits.map(({ pid, reason }) => [pid, { reason }]);
     const savedJobs: number[] = [];
-    return this.leases.during(drvmId, { key: options.key, closed: [node], arrivals }, async () => {
+    return this.claims.during(drvmId, { key: options.key, closed: [node], arrivals }, async () => {
       for (const save of plan.saves) {
         const reason = await this.#save(slice, save, options);
         if (reason !== undefined) {

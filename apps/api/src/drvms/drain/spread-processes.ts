@@ -1,5 +1,5 @@
 import { capabilitiesOf, committedBytes, type ProcessRow } from '@drvs/contracts';
-import type { SpecifiedDrvm } from '../state/container-spec.js';
+import type { SpecifiedDrvm } from '../specs/container-spec.js';
 
 const MIB = 1_048_576;
 

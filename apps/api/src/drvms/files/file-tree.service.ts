@@ -13,8 +13,8 @@ import type { Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
 import { FilesService, replacementOptions } from './files.service.js';
 import type { ZipEntry } from './zip.js';
 

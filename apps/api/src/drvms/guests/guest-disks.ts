@@ -12,10 +12,10 @@ import { z } from 'zod';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { refuseUnfinishedRestore } from '../lifecycle/start-request.js';
+import type { DrvmRow } from '../model/drvm-view.js';
+import { vmSpecOf } from '../model/vm-spec.js';
+import { PoolFiles } from '../pool/pool-files.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
-import { PoolFiles } from '../state/pool-files.js';
-import { vmSpecOf } from '../state/vm-spec.js';
 
 type PoolMethod = keyof typeof PoolDiskMethods;
 

@@ -11,8 +11,8 @@ import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
 import { GuestDisks } from './guest-disks.js';
 
 const DownloadQuery = z.object({

@@ -1,7 +1,7 @@
 import { Module } from '@nestjs/common';
 import { LinksModule } from '../../cluster/agents/links.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { ProcessesModule } from '../processes/processes.module.js';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { GuestDisks } from './guest-disks.js';
 import { GuestExportsController } from './guest-exports.controller.js';
 import { GuestsController } from './guests.controller.js';

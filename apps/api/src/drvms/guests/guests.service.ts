@@ -17,15 +17,15 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireAccess } from '../../platform/grants/drvm-access.js';
-import { requireNothingUnderWay } from '../containers/change-records.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
+import { requireDefaultHardware } from '../model/drvm-image.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { vmSpecOf } from '../model/vm-spec.js';
 import { checkedUserData } from '../placement/user-data.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { requireDefaultHardware } from '../state/drvm-image.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { SpecPush } from '../state/spec-push.js';
-import { vmSpecOf } from '../state/vm-spec.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { requireNothingUnderWay } from '../slice-changes/change-records.js';
+import { SpecPush } from '../specs/spec-push.js';
 import { GuestDisks } from './guest-disks.js';
 
 /** The guests of a `vm` DRVM, and the snapshots of their disks. */

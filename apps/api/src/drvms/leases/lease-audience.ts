@@ -1,7 +1,7 @@
 /** Who is told of the end of a lease and of the deletion that follows. */
 import type { Prisma, User } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { peopleSettingsOf } from '../state/drvm-people.js';
+import { peopleSettingsOf } from '../access/drvm-people.js';
 
 /** A DRVM, which may have been deleted, and whose it is. */
 export interface Holding {

@@ -2,18 +2,18 @@ import { capabilitiesOf, DrvsError, type EventWords, type IdleAction } from '@dr
 import { Injectable, Logger } from '@nestjs/common';
 import type { Lease, Prisma } from '../../gen/client.js';
 import { SYSTEM } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { DrvmCommandsService } from '../lifecycle/drvm-commands.service.js';
+import { deletionTimeOf } from '../model/lease-warnings.js';
+import { type LeaseChange, leaseRepository } from '../repositories/lease.repository.js';
 import { ResizeService } from '../resize/resize.service.js';
-import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
-import { deletionTimeOf } from '../state/lease-warnings.js';
 import { isIdle, QuietWatch } from './idle.js';
 import {
   type DrvmFacts,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { WARNINGS_S } from '../state/lease-warnings.js';
+import { WARNINGS_S } from '../model/lease-warnings.js';
 import {
   type DrvmFacts,
   evaluateLease,

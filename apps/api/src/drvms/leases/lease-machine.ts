@@ -9,7 +9,7 @@
  * files stay for as long as the lease says. The idle action is done once for each time that it falls idle.
  */
 import type { IdleAction } from '@drvs/contracts';
-import { marksBehind } from '../state/lease-warnings.js';
+import { marksBehind } from '../model/lease-warnings.js';
 
 export interface LeaseFacts {
   state: 'active' | 'ended';

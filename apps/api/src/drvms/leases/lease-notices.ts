@@ -3,8 +3,8 @@ import type { ExpiryNoticeView } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
-import { leaseRepository } from '../state/lease.repository.js';
-import { deletionTimeOf, WARNINGS_S } from '../state/lease-warnings.js';
+import { deletionTimeOf, WARNINGS_S } from '../model/lease-warnings.js';
+import { leaseRepository } from '../repositories/lease.repository.js';
 import { audiencesOf, type Holding, holdingOf, type Recipient, WITH_OWNERS } from './lease-audience.js';
 import { leaseMail } from './lease-mail.js';
 

@@ -9,6 +9,8 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { deletionTimeOf, marksBehind } from '../model/lease-warnings.js';
 import {
   changedTerms,
   hasEnd,
@@ -17,9 +19,7 @@ import {
   type LeaseTerms,
   leaseColumns,
 } from '../placement/lease-request.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { leaseRepository } from '../state/lease.repository.js';
-import { deletionTimeOf, marksBehind } from '../state/lease-warnings.js';
+import { leaseRepository } from '../repositories/lease.repository.js';
 
 const MAX_EXTENSIONS = 1_000;
 

@@ -13,14 +13,14 @@ import type { PlannedSlice } from '../../operations/operation-plan.js';
 import { acceptedView, type OperationRows } from '../../operations/operation-view.js';
 import { newId } from '../../platform/database/new-id.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
+import { noImage } from '../model/drvm-image.js';
+import { NOBODY } from '../model/drvm-owner.js';
 import type { ChecksummedNode } from '../placement/cluster-snapshot.js';
 import { plannedGuestMemory, vmSpecAsked } from '../placement/guest-request.js';
 import { chargeOf } from '../placement/on-demand.js';
 import type { Affinities } from '../placement/placement-terms.js';
-import { ceilingColumns } from '../state/container-spec.js';
-import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.repository.js';
-import { noImage } from '../state/drvm-image.js';
-import { NOBODY } from '../state/drvm-owner.js';
+import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../repositories/drvm.repository.js';
+import { ceilingColumns } from '../specs/container-spec.js';
 import type { PlacedMember } from './drvm-batch.js';
 
 /** The statement that stores planned DRVMs; the database function documents its checks. */

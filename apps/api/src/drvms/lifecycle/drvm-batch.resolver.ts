@@ -17,10 +17,10 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { requestParts } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput } from '../placement/placement.types.js';
-import { Drvm } from '../state/drvms.types.js';
 import { NewDrvms } from './drvm-batch.js';
 import { DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmObjects } from './drvm-objects.js';
+import { Drvm } from './drvms.types.js';
 
 @InputType({ description: 'One DRVM of a batch' })
 class BatchDrvmInput extends OmitType(CreateDrvmInput, [

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type Named } from '../../identity/users/department-users.js';
 import { NewDrvm, type SettledDrvm } from '../placement/drvm-request.js';
 import { takeFrom } from '../placement/on-demand.js';
-import type { BackupWork } from '../state/backup-work.js';
+import type { BackupWork } from './backup-work.js';
 
 /** DRVMs created together at most: about half a second of the ledger. */
 export const MAX_BATCH_SIZE = 500;

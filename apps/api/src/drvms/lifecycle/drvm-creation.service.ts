@@ -32,6 +32,9 @@ import {
 import { administersDrvms, personOf } from '../../platform/grants/drvm-access.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import { SiteService } from '../../platform/settings/site.service.js';
+import { requireAccounts } from '../access/drvm-people.js';
+import { requireEnvironment } from '../model/drvm-environment.js';
+import { withPinnedImage } from '../model/drvm-image.js';
 import { claimedPlan } from '../placement/candidate-store.js';
 import { type ChecksummedNode, clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { warningsField, withDefaults } from '../placement/drvm-defaults.js';
@@ -48,11 +51,8 @@ import { leaseColumns } from '../placement/lease-request.js';
 import { chargeOf, placeNew, requireQuotaToStart, withoutLoad } from '../placement/on-demand.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
-import type { BackupWork } from '../state/backup-work.js';
-import { requireEnvironment } from '../state/drvm-environment.js';
-import { withPinnedImage } from '../state/drvm-image.js';
-import { requireAccounts } from '../state/drvm-people.js';
-import { leaseRepository } from '../state/lease.repository.js';
+import { leaseRepository } from '../repositories/lease.repository.js';
+import type { BackupWork } from './backup-work.js';
 import {
   Creation,
   type CreationTenant,

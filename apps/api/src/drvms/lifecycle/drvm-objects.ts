@@ -7,10 +7,10 @@ import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { orNull } from '../../platform/graphql/or-null.js';
 import { isId } from '../../platform/http/reference.js';
-import { drvmViewOf } from '../state/drvm.repository.js';
-import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
-import type { Drvm } from '../state/drvms.types.js';
+import { type DrvmRow, WITH_SLICES } from '../model/drvm-view.js';
+import { drvmViewOf } from '../repositories/drvm.repository.js';
 import { DrvmsService } from './drvms.service.js';
+import type { Drvm } from './drvms.types.js';
 
 export function drvmObject(row: DrvmRow): Drvm {
   const { nodes: _, ...view } = drvmViewOf(row);

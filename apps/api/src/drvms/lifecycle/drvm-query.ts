@@ -6,7 +6,7 @@ import { type Actor } from '../../platform/access/actor.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { decodeCursor, PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
-import { OwnerReference } from '../state/drvm-owner.js';
+import { OwnerReference } from '../model/drvm-owner.js';
 
 export const DrvmQuery = PageQuery.extend({
   tenant: z.string().max(100).optional(),

@@ -1,5 +1,6 @@
 import { Module } from '@nestjs/common';
 import { OperationsModule } from '../../operations/operations.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { AddressChoice } from '../configuration/address-choice.js';
 import { DrvmContainersController } from '../configuration/drvm-containers.controller.js';
 import { DrvmKeys } from '../configuration/drvm-keys.service.js';
@@ -11,10 +12,9 @@ import { DrvmRules } from '../configuration/drvm-rules.service.js';
 import { GrantsController } from '../configuration/grants.controller.js';
 import { SiteAccessController } from '../configuration/site-access.controller.js';
 import { SiteAccessService } from '../configuration/site-access.service.js';
-import { SliceChangesModule } from '../containers/slice-changes.module.js';
 import { CandidatesService } from '../placement/candidates.service.js';
 import { RunsModule } from '../runs/runs.module.js';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { SliceChangesModule } from '../slice-changes/slice-changes.module.js';
 import { CandidatesController } from './candidates.controller.js';
 import { DrvmCommandsService } from './drvm-commands.service.js';
 import { DrvmCreationService } from './drvm-creation.service.js';

@@ -23,12 +23,12 @@ import { MAX_PAGE } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
-import { Drvm, DrvmConnection, DrvmOperation } from '../state/drvms.types.js';
 import { DrvmCommandsService } from './drvm-commands.service.js';
 import { DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmObjects, drvmObject } from './drvm-objects.js';
 import { DrvmQuery } from './drvm-query.js';
 import { DrvmsService } from './drvms.service.js';
+import { Drvm, DrvmConnection, DrvmOperation } from './drvms.types.js';
 import { ResumeDrvm } from './resume-without.js';
 
 @ArgsType()

@@ -6,10 +6,10 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { keyset } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import { drvmViewOf } from '../state/drvm.repository.js';
-import { DrvmReads } from '../state/drvm-reads.js';
-import { type DrvmRow, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, WITH_SLICES } from '../model/drvm-view.js';
+import { drvmViewOf } from '../repositories/drvm.repository.js';
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
+import { DrvmReads } from './drvm-reads.js';
 
 /** Lists and finds DRVMs. */
 @Injectable()

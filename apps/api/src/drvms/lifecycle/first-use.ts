@@ -4,7 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { type DrvmRow, findDrvm, isUp } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, isUp } from '../model/drvm-view.js';
 import { DrvmCommandsService } from './drvm-commands.service.js';
 import { startLine } from './start-line.js';
 

@@ -3,10 +3,10 @@
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { cpuOf } from '../../cluster/nodes/node-cpu.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import type { DrvmRow } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
-import { vmSpecOf } from '../state/vm-spec.js';
+import type { DrvmRow } from '../model/drvm-view.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { vmSpecOf } from '../model/vm-spec.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
 
 const BOOT_TIMEOUT_MS = 120_000;
 

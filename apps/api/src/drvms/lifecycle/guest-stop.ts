@@ -5,9 +5,9 @@ import { Logger } from '@nestjs/common';
 import { z } from 'zod';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Transaction } from '../../platform/database/database.js';
-import type { DrvmRow } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
-import { vmSpecOf } from '../state/vm-spec.js';
+import type { DrvmRow } from '../model/drvm-view.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { vmSpecOf } from '../model/vm-spec.js';
 import { warningParams } from './event-warnings.js';
 
 const RESPONSE_MS = 10_000;

@@ -11,12 +11,12 @@ import type {
   StepOutcome,
 } from '../../operations/step-executor.js';
 import { transferTimeMs } from '../../operations/transfer-time.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { Database } from '../../platform/database/database.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { ContainerWork } from '../containers/container-work.js';
-import { SliceChanges } from '../containers/slice-changes.js';
 import { type Move, Mover } from '../drain/mover.js';
-import { readGuestStopMs } from '../state/vm-spec.js';
+import { readGuestStopMs } from '../model/vm-spec.js';
+import { ContainerWork } from '../slice-changes/container-work.js';
+import { SliceChanges } from '../slice-changes/slice-changes.js';
 import { bootOffGuests } from './guest-start.js';
 import {
   DEADLINE_MS,

@@ -4,9 +4,9 @@ import type { ContainerResult } from '../../cluster/agents/agent-link.js';
 import { isDown, untilGivenUp } from '../../cluster/nodes/while-up.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext } from '../../operations/step-executor.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import type { Database } from '../../platform/database/database.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import type { ContainerWork } from '../containers/container-work.js';
+import type { ContainerWork } from '../slice-changes/container-work.js';
 
 export const STARTED_LATER = 'the node is down; its container is started when it comes back';
 

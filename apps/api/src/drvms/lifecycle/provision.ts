@@ -3,7 +3,7 @@
 import { ContainerSpec, hasOfflineFiles } from '@drvs/contracts';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { OperationContext } from '../../operations/step-executor.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 
 /** The output of its `start` step. */
 export const PROVISIONED = 'provisioned';

@@ -4,9 +4,9 @@ import { DrvsError, hasNativeTasks, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { retry } from '../../operations/retry.js';
 import type { OperationContext } from '../../operations/step-executor.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import type { ContainerWork } from '../containers/container-work.js';
-import { primarySliceOf } from '../state/primary-slice.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import type { ContainerWork } from '../slice-changes/container-work.js';
 
 const RETRY_MS = 200;
 

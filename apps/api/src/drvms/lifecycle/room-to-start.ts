@@ -10,12 +10,12 @@ import type { Database, Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { blocksStart } from '../../platform/resources/parking.js';
-import type { SliceChangeOptions } from '../containers/container-work.js';
-import type { SliceChanges } from '../containers/slice-changes.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { rulesOf } from '../placement/placement-writes.js';
-import { guaranteedOf, type SpecifiedDrvm, specifiedDrvm } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import type { SliceChangeOptions } from '../slice-changes/container-work.js';
+import type { SliceChanges } from '../slice-changes/slice-changes.js';
+import { guaranteedOf, type SpecifiedDrvm, specifiedDrvm } from '../specs/container-spec.js';
 
 /** Times that others may take the room that a move was planned for. */
 const MAX_LOST_RACES = 20;

@@ -3,12 +3,12 @@ import { Injectable } from '@nestjs/common';
 import { type PlannedSlice } from '../../operations/operation-plan.js';
 import { reworded } from '../../operations/reworded.js';
 import type { OperationContext } from '../../operations/step-executor.js';
+import { JobsService } from '../../platform/background-jobs/jobs.service.js';
+import type { AgentJobData, NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
+import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { Database } from '../../platform/database/database.js';
-import { JobsService } from '../../platform/jobs/jobs.service.js';
-import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { isPresent } from '../../platform/resources/parking.js';
-import { specifiedDrvm } from '../state/container-spec.js';
+import { specifiedDrvm } from '../specs/container-spec.js';
 
 /** Guests get this long to end on SIGTERM. */
 export const STOP_GRACE_MS = 5_000;

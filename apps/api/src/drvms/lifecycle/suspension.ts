@@ -3,7 +3,7 @@
 import { DrvsError, msg, type ResumeRefusal, requireFeature } from '@drvs/contracts';
 import { transferTimeMs } from '../../operations/transfer-time.js';
 import { suspendedError } from '../../platform/resources/suspended-error.js';
-import type { DrvmRow } from '../state/drvm-view.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 
 /** For the first GiB of memory; the step's deadline leaves time to report that it was exceeded. */
 const SAVE_WITHIN_MS = 120_000;

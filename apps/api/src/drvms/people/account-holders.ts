@@ -1,8 +1,8 @@
 import { DrvsError } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
+import { peopleSettingsOf } from '../access/drvm-people.js';
 import type { AgentsService } from '../agent-channel/agents.service.js';
-import { peopleSettingsOf } from '../state/drvm-people.js';
 
 /**
  * Finds the users behind the names that a DRVM's tasks bear. A user of the same name may be another person.

@@ -19,12 +19,12 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
+import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../access/drvm-people.js';
+import { TOKEN_PREFIX } from '../access/person.js';
+import { DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { PoolFiles } from '../pool/pool-files.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import { drvmViewOf } from '../state/drvm.repository.js';
-import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../state/drvm-people.js';
-import { DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { TOKEN_PREFIX } from '../state/person.js';
-import { PoolFiles } from '../state/pool-files.js';
+import { drvmViewOf } from '../repositories/drvm.repository.js';
 import { requireDiskLimits } from './disk-policy.service.js';
 
 /** The personal accounts of a DRVM. Its primary keeps them with the files, so they survive a restore of the database. */

@@ -5,10 +5,10 @@ import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { peopleSettingsOf, setPeopleSetting } from '../access/drvm-people.js';
+import { DrvmRow } from '../model/drvm-view.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import { peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
-import { DrvmRow } from '../state/drvm-view.js';
-import { SpecPush } from '../state/spec-push.js';
+import { SpecPush } from '../specs/spec-push.js';
 
 /** The default disk limit of a DRVM's people. It is part of its spec, so it holds while the API is down. */
 @Injectable()

@@ -6,9 +6,9 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { mergeEdits } from '../../platform/graphql/merge-edits.js';
+import { lockPeopleSettings, peopleSettingsOf, setPeopleSetting } from '../access/drvm-people.js';
 import { PrimaryService } from '../processes/primary.service.js';
-import { lockPeopleSettings, peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
-import { SpecPush } from '../state/spec-push.js';
+import { SpecPush } from '../specs/spec-push.js';
 
 /** The rules of a DRVM's job queue. They are part of its spec, so they hold while the API is down. */
 @Injectable()

@@ -1,7 +1,7 @@
 import { Module } from '@nestjs/common';
 import { AgentsModule } from '../agent-channel/agents.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { ProcessesModule } from '../processes/processes.module.js';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { AccountsService } from './accounts.service.js';
 import { DiskPolicyService } from './disk-policy.service.js';
 import { JobPolicyService } from './job-policy.service.js';

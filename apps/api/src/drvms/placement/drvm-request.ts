@@ -29,7 +29,7 @@ import { Name } from '../../identity/tenants/tenants.service.js';
 import { reworded } from '../../operations/reworded.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
-import { OwnerReference } from '../state/drvm-owner.js';
+import { OwnerReference } from '../model/drvm-owner.js';
 import { plannedGuestMemory, vmSpecAsked } from './guest-request.js';
 import { hostNeedsOf, NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 

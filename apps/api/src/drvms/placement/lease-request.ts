@@ -1,7 +1,7 @@
 import { DrvsError, IDLE_ACTIONS } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndTime, StartTime } from '../../platform/http/instant.js';
-import { marksBehind } from '../state/lease-warnings.js';
+import { marksBehind } from '../model/lease-warnings.js';
 
 const MINUTE_S = 60;
 const DAY_S = 86_400;

@@ -2,9 +2,9 @@ import { DrvsError, NO_RESOURCES } from '@drvs/contracts';
 import type { PlacementPlan, PlacementRequest } from '@drvs/policy';
 import type { Actor } from '../../platform/access/actor.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
-import { deviceRepository } from '../state/device.repository.js';
-import { segmentOf } from '../state/drvm-segment.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { segmentOf } from '../model/drvm-segment.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { deviceRepository } from '../repositories/device.repository.js';
 import { type Affinities, hostOf, nodeTermsOf, type PlacementTerms } from './placement-terms.js';
 
 /** @throws DrvsError NotFound for a DRVM that the actor may not see */

@@ -1,6 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
-import { leaseRepository } from '../state/lease.repository.js';
+import { leaseRepository } from '../repositories/lease.repository.js';
 
 /** Well below the shortest idle time of a lease. */
 const RECORD_EVERY_MS = 2_000;

@@ -3,7 +3,7 @@ import { Injectable } from '@nestjs/common';
 import type { AgentCalls, ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 
 /** A former primary forwards calls, and no failover is this quick. */
 const ROUTE_KEPT_MS = 1_000;

@@ -2,14 +2,14 @@ import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { type Actor, ownerIdOf } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
-import { drvmUserRepository } from '../state/drvm-user.repository.js';
-import type { DrvmRow } from '../state/drvm-view.js';
-import { personOf } from '../state/person.js';
-import { SpecPush } from '../state/spec-push.js';
+import { personOf } from '../access/person.js';
+import type { DrvmRow } from '../model/drvm-view.js';
+import { drvmUserRepository } from '../repositories/drvm-user.repository.js';
+import { SpecPush } from '../specs/spec-push.js';
 
 const CHECK_EVERY_MS = 500;
 /** Without a notice from the database. This finds the accounts that have expired, and makes up for a lost notice. */

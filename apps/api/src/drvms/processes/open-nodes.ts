@@ -1,5 +1,5 @@
 import { DrvsError, msg } from '@drvs/contracts';
-import type { DrvmRow } from '../state/drvm-view.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 
 /** Names of the nodes of a DRVM that take nothing new. */
 export function closedNodes({ slices }: DrvmRow): string[] {

@@ -25,7 +25,7 @@ import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
-import { Drvm } from '../state/drvms.types.js';
+import { Drvm } from '../lifecycle/drvms.types.js';
 import { outputChunks, textOf } from './output-text.js';
 import { PROCESS_ORDERS, processPage } from './process-page.js';
 import { ProcessesService } from './processes.service.js';

@@ -1,9 +1,9 @@
 import type { ContainerSpec } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
-import type { SpecifiedDrvm } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { unconfirmedShares } from '../state/recorded-shares.js';
-import { shareRepository } from '../state/share.repository.js';
+import { unconfirmedShares } from '../model/recorded-shares.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { shareRepository } from '../repositories/share.repository.js';
+import type { SpecifiedDrvm } from '../specs/container-spec.js';
 
 /**
  * Leaves a DRVM open only to those whom both the database and its latest spec admit, and to the owner in that spec.

@@ -3,8 +3,8 @@ import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import type { ExpectedSlice } from '../../cluster/agents/node-slices.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { deleteLeftPoolFolder } from '../state/pool-folder.js';
-import { AGENT_CALL, describeCopy, roleOf } from '../state/stored-copy.js';
+import { deleteLeftPoolFolder } from '../pool/pool-folder.js';
+import { AGENT_CALL, describeCopy, roleOf } from '../pool/stored-copy.js';
 import { CopyVerdicts, type FoundCopy, type Verdict } from './copy-verdicts.js';
 import { quarantineRepository } from './quarantine.repository.js';
 

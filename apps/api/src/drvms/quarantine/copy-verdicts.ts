@@ -5,9 +5,9 @@ import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database } from '../../platform/database/database.js';
-import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../state/container-spec.js';
-import { unconfirmedShares } from '../state/recorded-shares.js';
-import { describeCopy, roleOf } from '../state/stored-copy.js';
+import { unconfirmedShares } from '../model/recorded-shares.js';
+import { describeCopy, roleOf } from '../pool/stored-copy.js';
+import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../specs/container-spec.js';
 import { SpecHistory } from './spec-history.js';
 
 /** `current`: it is a slice of the DRVM. `erase`: its deletion is recorded. Otherwise: why it is quarantined. */

@@ -1,5 +1,5 @@
 import { type ContainerSpec, type ParkedSlice } from '@drvs/contracts';
-import { ceilingOf, guaranteedOf, type SpecifiedDrvm } from '../state/container-spec.js';
+import { ceilingOf, guaranteedOf, type SpecifiedDrvm } from '../specs/container-spec.js';
 
 /** The slices of an adopted DRVM that have no copy on their nodes, and that only the specs of the others name. */
 export function parkedSlicesIn(latest: ContainerSpec, recorded: SpecifiedDrvm | null): ParkedSlice[] {

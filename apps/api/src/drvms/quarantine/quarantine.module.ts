@@ -1,5 +1,5 @@
 import { Module } from '@nestjs/common';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { AdoptionService } from './adoption.service.js';
 import { CopyReview } from './copy-review.js';
 import { CopyVerdicts } from './copy-verdicts.js';

@@ -8,7 +8,7 @@ import { requirePermission, seesWholeCluster } from '../../platform/access/permi
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
-import { AGENT_CALL, describeCopy } from '../state/stored-copy.js';
+import { AGENT_CALL, describeCopy } from '../pool/stored-copy.js';
 import { CopyVerdicts } from './copy-verdicts.js';
 import { quarantineRepository } from './quarantine.repository.js';
 

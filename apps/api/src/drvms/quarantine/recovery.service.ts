@@ -9,8 +9,8 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { unconfirmedRestore } from '../../platform/database/restore-detection.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { leaseRepository } from '../state/lease.repository.js';
-import { releaseHeldDeletions } from '../state/tombstones.js';
+import { leaseRepository } from '../repositories/lease.repository.js';
+import { releaseHeldDeletions } from '../repositories/tombstones.js';
 import { quarantineRepository } from './quarantine.repository.js';
 
 export const KEEP_CREDENTIALS =

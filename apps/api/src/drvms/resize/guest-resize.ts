@@ -4,10 +4,10 @@ import { DrvsError, type Localizable, msg, reviveMessages } from '@drvs/contract
 import type { ResizePlan } from '@drvs/policy';
 import type { ContainerParams } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
-import type { SpecifiedDrvm } from '../state/container-spec.js';
-import type { DrvmRow } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
-import { vmSpecOf } from '../state/vm-spec.js';
+import type { DrvmRow } from '../model/drvm-view.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { vmSpecOf } from '../model/vm-spec.js';
+import type { SpecifiedDrvm } from '../specs/container-spec.js';
 
 export const GROW_TIMEOUT_MS = 90_000;
 

@@ -1,16 +1,16 @@
 import { type CpuChange, type CpuSlice, isIdle, planLending } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, sqlState } from '../../platform/database/sql-state.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { SliceChanges } from '../containers/slice-changes.js';
-import { SpecPush } from '../state/spec-push.js';
+import { SliceChanges } from '../slice-changes/slice-changes.js';
+import { SpecPush } from '../specs/spec-push.js';
 
 const POLL_INTERVAL_MS = 500;
 const ORPHANS_EVERY_MS = 10_000;

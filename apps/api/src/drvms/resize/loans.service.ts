@@ -5,7 +5,7 @@ import { findNode } from '../../cluster/nodes/nodes.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
-import { findDrvm } from '../state/drvm-view.js';
+import { findDrvm } from '../model/drvm-view.js';
 
 export const LoanQuery = z.object({
   node: z.string().max(100).optional(),

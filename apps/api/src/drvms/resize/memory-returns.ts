@@ -1,9 +1,9 @@
 import { DrvsError } from '@drvs/contracts';
 import { planMemoryReturn } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { type ByNode, ShiftOperations } from './shift-operations.js';
 
 /** A shift also lasts at least so long: the program may be run again. */

@@ -5,8 +5,8 @@ import { planMemoryShift } from '@drvs/policy';
 import { type BeforeApplicationShutdown, Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { findSpecifiedDrvm } from '../state/container-spec.js';
-import { type MemoryRequest, MemoryRequests } from '../state/memory-requests.js';
+import { type MemoryRequest, MemoryRequests } from '../conditions/memory-requests.js';
+import { findSpecifiedDrvm } from '../specs/container-spec.js';
 import { type ByNode, ShiftOperations } from './shift-operations.js';
 
 const MIB = 1_048_576;

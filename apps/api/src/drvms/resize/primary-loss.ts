@@ -6,9 +6,9 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Database } from '../../platform/database/database.js';
-import { type SpecifiedDrvm, specifiedDrvm } from '../state/container-spec.js';
-import { primarySliceOf } from '../state/primary-slice.js';
-import { isReplicated } from '../state/protection.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { isReplicated } from '../model/protection.js';
+import { type SpecifiedDrvm, specifiedDrvm } from '../specs/container-spec.js';
 
 /** Time for a failover, or for an agent to reconnect. */
 const RESPOND_WITHIN_MS = 15_000;

@@ -1,7 +1,7 @@
 import { Module } from '@nestjs/common';
 import { OperationsModule } from '../../operations/operations.module.js';
-import { SliceChangesModule } from '../containers/slice-changes.module.js';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
+import { SliceChangesModule } from '../slice-changes/slice-changes.module.js';
 import { Lending } from './lending.js';
 import { LoansController } from './loans.controller.js';
 import { LoansService } from './loans.service.js';

@@ -6,15 +6,15 @@ import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepExecutor, StepOutcome } from '../../operations/step-executor.js';
 import { transferTimeMs, vacateTimeMs } from '../../operations/transfer-time.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
-import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
-import { SliceChanges } from '../containers/slice-changes.js';
-import { takeIndex, writeTerms } from '../containers/slice-terms.js';
-import { QueueLeases } from '../drain/queue-leases.js';
-import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
+import { RoomClaims } from '../drain/room-claims.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { ContainerWork, type SliceChangeOptions } from '../slice-changes/container-work.js';
+import { SliceChanges } from '../slice-changes/slice-changes.js';
+import { takeIndex, writeTerms } from '../slice-changes/slice-terms.js';
+import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../specs/container-spec.js';
 import { GROW_TIMEOUT_MS, growGuestDisks, growGuests } from './guest-resize.js';
 import { PrimaryLife, primaryLossSince } from './primary-loss.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
@@ -33,7 +33,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   constructor(
     private readonly database: Database,
     private readonly slices: SliceChanges,
-    private readonly leases: QueueLeases,
+    private readonly claims: RoomClaims,
     private readonly work: ContainerWork,
     private readonly links: AgentLinks,
     handlers: OperationHandlers,
@@ -61,13 +61,13 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     if (change === undefined) return this.#settle(context, options.signal);
     const { drvmId, operationId, log } = context;
     const changes = changesOf(context.params);
-    const lease = {
+    const claim = {
       key: operationId,
       closed: changes.filter(takesRoomAway).map(({ node }) => node),
       arrivals: changes.flatMap(({ kind, node }) => (kind === 'remove' ? { from: node } : [])),
     };
     const apply = (): Promise<StepOutcome> => this.#apply(drvmId, change, { ...options, operationId, log });
-    return this.leases.during(drvmId, lease, apply, BETWEEN_STEPS_MS);
+    return this.claims.during(drvmId, claim, apply, BETWEEN_STEPS_MS);
   }
 
   async #apply(drvmId: string, change: ResizeChange, own: SliceChangeOptions): Promise<StepOutcome> {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { SliceTerms } from '../state/container-spec.js';
+import type { SliceTerms } from '../specs/container-spec.js';
 
 const Amounts = z.object({
   cpuMilli: z.int(),

@@ -37,11 +37,16 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
-import { requireNothingUnderWay } from '../containers/change-records.js';
-import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-terms.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../model/drvm-view.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { replicasOf } from '../model/protection.js';
+import { vmSpecOf } from '../model/vm-spec.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { chargeOf, withoutLoad } from '../placement/on-demand.js';
 import { rulesOf } from '../placement/placement-writes.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { requireNothingUnderWay } from '../slice-changes/change-records.js';
+import { endLoansOn, insertSlice, largest, writeTerms } from '../slice-changes/slice-terms.js';
 import {
   ceilingOf,
   findSpecifiedDrvm,
@@ -49,12 +54,7 @@ import {
   specifiedDrvm,
   termsOf,
   WITH_SPEC,
-} from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
-import { replicasOf } from '../state/protection.js';
-import { vmSpecOf } from '../state/vm-spec.js';
+} from '../specs/container-spec.js';
 import { requireRoomToResume } from './guest-resize.js';
 import { primaryLifeOf } from './primary-loss.js';
 import { type ResizeDrvm, totalsOf } from './resize-request.js';

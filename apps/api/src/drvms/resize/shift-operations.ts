@@ -11,11 +11,11 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { requireNothingUnderWay } from '../containers/change-records.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../model/drvm-view.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
-import { ceilingOf, findSpecifiedDrvm, guaranteedOf } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../state/drvm-view.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { requireNothingUnderWay } from '../slice-changes/change-records.js';
+import { ceilingOf, findSpecifiedDrvm, guaranteedOf } from '../specs/container-spec.js';
 import { takeGrowth } from './resize.service.js';
 
 const MIB = 1_048_576;

@@ -19,11 +19,11 @@ import { join as shellJoin } from 'shlex';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { primarySliceOf } from '../model/primary-slice.js';
 import { type MoreOutput, runRepository } from './run.repository.js';
 import { isPrimaryLost, stateOfExit } from './run-state.js';
 

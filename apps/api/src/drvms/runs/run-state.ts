@@ -6,7 +6,7 @@ import {
   type RunView,
 } from '@drvs/contracts';
 import type { Run } from '../../gen/client.js';
-import type { DrvmRow } from '../state/drvm-view.js';
+import type { DrvmRow } from '../model/drvm-view.js';
 
 const MAX_GRAPHQL_INT = 2 ** 31 - 1;
 

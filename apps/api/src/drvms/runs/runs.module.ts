@@ -1,5 +1,5 @@
 import { Module } from '@nestjs/common';
-import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { RunRecorder } from './run-recorder.js';
 import { RunsController } from './runs.controller.js';
 import { RunsService } from './runs.service.js';

@@ -2,9 +2,9 @@ import { ContainerMethods, DrvsError, isUnknownProcess, msg } from '@drvs/contra
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
-import { type DrvmRow, isUp } from '../state/drvm-view.js';
-import { PoolFiles } from '../state/pool-files.js';
-import { primarySliceOf } from '../state/primary-slice.js';
+import { type DrvmRow, isUp } from '../model/drvm-view.js';
+import { primarySliceOf } from '../model/primary-slice.js';
+import { PoolFiles } from '../pool/pool-files.js';
 
 const READ = 'process.readOutput';
 

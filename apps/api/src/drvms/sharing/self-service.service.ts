@@ -19,7 +19,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { accessTo, personOf } from '../../platform/grants/drvm-access.js';
 import { mergeEdits } from '../../platform/graphql/merge-edits.js';
-import { deletionTimeOf } from '../state/lease-warnings.js';
+import { deletionTimeOf } from '../model/lease-warnings.js';
 
 const MAX_HOME_DRVMS = 200;
 const MAX_AMOUNT = 1_000_000_000;

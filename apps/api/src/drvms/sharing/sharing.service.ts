@@ -19,11 +19,11 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { accessTo, administersDrvms, requireAccess } from '../../platform/grants/drvm-access.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { OwnerReference } from '../state/drvm-owner.js';
-import { peopleSettingsOf } from '../state/drvm-people.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { shareRepository } from '../state/share.repository.js';
+import { peopleSettingsOf } from '../access/drvm-people.js';
+import { OwnerReference } from '../model/drvm-owner.js';
+import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { drvmRepository } from '../repositories/drvm.repository.js';
+import { shareRepository } from '../repositories/share.repository.js';
 
 const GROUP_PREFIX = 'group:';
 /** More people than this are a group. */

@@ -10,12 +10,12 @@ import type { Actor } from '../../platform/access/actor.js';
 import { seesWholeCluster } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
+import { requireAccounts } from '../access/drvm-people.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { placementRequestOf, type SettledDrvm, withoutNodes } from '../placement/drvm-request.js';
 import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../placement/on-demand.js';
 import { devicesAsked } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
-import { requireAccounts } from '../state/drvm-people.js';
 
 /** Plans one creation after another on a copy of the ledger, of which each takes its part. */
 export interface ForkedLedger {

@@ -9,9 +9,9 @@ import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { parseJson } from '../../platform/http/valid-input.js';
 import { DrvmCreationService } from '../lifecycle/drvm-creation.service.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
+import { DrvmOperation } from '../lifecycle/drvms.types.js';
 import { requestParts } from '../placement/create-drvm-input.js';
 import { LeaseInput } from '../placement/placement.types.js';
-import { DrvmOperation } from '../state/drvms.types.js';
 import { Import, NewTemplate, TemplateChange } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
 

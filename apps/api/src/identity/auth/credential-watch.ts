@@ -1,11 +1,11 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Actor, Authenticated } from '../../platform/access/actor.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
 import { withLostAccess } from '../../platform/grants/drvm-access.js';
 import { siteAccountChanged, withFormerSiteAccount } from '../../platform/grants/site-identity.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { AuthService, type Credentials } from './auth.service.js';
 
 const CHECK_EVERY_MS = 500;

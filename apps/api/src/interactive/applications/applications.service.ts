@@ -14,7 +14,7 @@ import {
 } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { submitterIdOf } from '../../drvms/state/person.js';
+import { submitterIdOf } from '../../drvms/access/person.js';
 import { TICKET_PATH } from '../../gateway/applications/hosts.js';
 import { DrvmLink } from '../../gateway/drvm-link.js';
 import { DrvmStream } from '../../gateway/drvm-stream.js';

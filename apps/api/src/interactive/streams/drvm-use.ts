@@ -7,11 +7,11 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { sliceStateOf } from '../../cluster/slices/slice-state.js';
+import { personOf } from '../../drvms/access/person.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { FirstUse } from '../../drvms/lifecycle/first-use.js';
+import { type DrvmRow, isUp } from '../../drvms/model/drvm-view.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
-import { type DrvmRow, isUp } from '../../drvms/state/drvm-view.js';
-import { personOf } from '../../drvms/state/person.js';
 import type { DrvmAccess } from '../../gateway/drvm-link.js';
 import type { DrvmFacts, SessionMethod } from '../../gateway/protocol.js';
 import type { Actor } from '../../platform/access/actor.js';

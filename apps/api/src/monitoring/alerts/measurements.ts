@@ -1,6 +1,6 @@
 import type { AlertMetric } from '@drvs/contracts';
-import { WITH_SLICES } from '../../drvms/state/drvm-view.js';
-import { protectionOf } from '../../drvms/state/protection.js';
+import { WITH_SLICES } from '../../drvms/model/drvm-view.js';
+import { protectionOf } from '../../drvms/model/protection.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { certificateExpiries } from '../metrics/certificate-expiries.js';
 

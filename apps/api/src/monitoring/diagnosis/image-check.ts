@@ -1,9 +1,9 @@
 import { joinMessages, type Localizable, msg } from '@drvs/contracts';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { nodeState } from '../../cluster/nodes/node-view.js';
-import { pinnedName } from '../../drvms/state/drvm-image.js';
-import { missingImages } from '../../drvms/state/missing-images.js';
+import { pinnedName } from '../../drvms/model/drvm-image.js';
 import type { Node } from '../../gen/client.js';
+import { missingImages } from '../../images/missing-images.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { failed, ok, someOf, type Verdict, warning } from './findings.js';
 

@@ -5,10 +5,10 @@ import { byHour, energyOf } from '../../cluster/power/energy-account.js';
 import { NodeDraws, type SeenHolder, type SeenNode } from '../../cluster/power/node-draws.js';
 import { powerRepository } from '../../cluster/power/power.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 
 const SAMPLE_EVERY_MS = 10_000;
 /** After a longer pause (a machine that slept, a database that was away) nobody knows what was drawn. */

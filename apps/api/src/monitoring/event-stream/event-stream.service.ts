@@ -2,10 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { EventView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Database } from '../../platform/database/database.js';
 import { eventHorizon } from '../../platform/events/event-horizon.js';
 import { EventsService } from '../../platform/events/events.service.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 
 /** Events read at once. */
 const BATCH = 200;

@@ -2,8 +2,8 @@
 import { DRVM_STATES, type ResourceAmounts } from '@drvs/contracts';
 import { Gauge, Registry } from 'prom-client';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
-import { WITH_SLICES } from '../../drvms/state/drvm-view.js';
-import { isReplicated, protectionOf } from '../../drvms/state/protection.js';
+import { WITH_SLICES } from '../../drvms/model/drvm-view.js';
+import { isReplicated, protectionOf } from '../../drvms/model/protection.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { chargedOf } from '../../platform/resources/amounts.js';
 import { certificateExpiries } from './certificate-expiries.js';

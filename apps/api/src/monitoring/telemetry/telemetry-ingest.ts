@@ -1,9 +1,9 @@
 import type { ContainerState, Heartbeat } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Heartbeats } from '../../cluster/agents/heartbeats.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { MetricsService } from '../metrics/metrics.service.js';
 import { COLUMNS, type Sample } from './resolutions.js';
 

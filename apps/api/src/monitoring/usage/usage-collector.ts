@@ -3,9 +3,9 @@ import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Heartbeats } from '../../cluster/agents/heartbeats.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { dayOf } from './integrate.js';
 
 const COLLECT_EVERY_MS = 20_000;

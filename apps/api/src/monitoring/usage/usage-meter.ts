@@ -1,9 +1,9 @@
 import type { ContainerState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Heartbeats } from '../../cluster/agents/heartbeats.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 
 const FLUSH_EVERY_MS = 10_000;
 /** Memory is counted at most this long after its last reading: what an agent that was away held is not known. */

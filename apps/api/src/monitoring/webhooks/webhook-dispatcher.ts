@@ -5,12 +5,12 @@ import {
   Logger,
   type OnApplicationBootstrap,
 } from '@nestjs/common';
+import { MAX_ATTEMPTS, pauseMs } from '../../platform/background-jobs/delivery-retry.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { eventHorizon } from '../../platform/events/event-horizon.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { MAX_ATTEMPTS, pauseMs } from '../../platform/jobs/delivery-retry.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { type Delivered, webhookRepository } from './webhook.repository.js';
 import { type PostOutcome, post } from './webhook-client.js';

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import { MAX_ATTEMPTS, pauseMs } from '../../platform/jobs/delivery-retry.js';
+import { MAX_ATTEMPTS, pauseMs } from '../../platform/background-jobs/delivery-retry.js';
 import { isPublicAddress } from './public-address.js';
 import { newWebhookSecret, signedHeaders } from './signature.js';
 

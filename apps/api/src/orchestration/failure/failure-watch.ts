@@ -5,10 +5,10 @@ import { PowerService } from '../../cluster/power/power.service.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
 import type { NodeFailure, NodePower, Prisma } from '../../gen/client.js';
 import { SYSTEM } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { PlanAdmission } from '../plans/plan-admission.js';
 import { PlansService } from '../plans/plans.service.js';
 import {

@@ -1,7 +1,7 @@
 import { Module } from '@nestjs/common';
 import { NodesModule } from '../../cluster/nodes/nodes.module.js';
 import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
-import { DrvmStateModule } from '../../drvms/state/drvm-state.module.js';
+import { DrvmStateModule } from '../../drvms/conditions/drvm-state.module.js';
 import { PlansModule } from '../plans/plans.module.js';
 import { FailureSettings } from './failure-settings.js';
 import { FailureWatch } from './failure-watch.js';

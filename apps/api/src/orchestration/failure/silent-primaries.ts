@@ -1,10 +1,10 @@
 import { NODE_DOWN_AFTER_MS, type OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { type SpecifiedDrvm, specifiedDrvm, WITH_SPEC } from '../../drvms/state/container-spec.js';
-import { failOver, isHeard, successorsOf } from '../../drvms/state/pool-failover.js';
-import { primarySliceOf } from '../../drvms/state/primary-slice.js';
-import { SpecPush } from '../../drvms/state/spec-push.js';
+import { primarySliceOf } from '../../drvms/model/primary-slice.js';
+import { failOver, isHeard, successorsOf } from '../../drvms/pool/pool-failover.js';
+import { type SpecifiedDrvm, specifiedDrvm, WITH_SPEC } from '../../drvms/specs/container-spec.js';
+import { SpecPush } from '../../drvms/specs/spec-push.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 
 /** A failover ends the DRVM's SSH sessions, so a shorter silence is waited out. */

@@ -2,8 +2,8 @@ import { AgentMethods, NODE_DOWN_AFTER_MS, NodeInventory } from '@drvs/contracts
 import { Injectable } from '@nestjs/common';
 import { addressOf } from '../../cluster/agents/member-address.js';
 import { NeighboursService } from '../../cluster/nodes/neighbours.service.js';
+import { JobsService } from '../../platform/background-jobs/jobs.service.js';
 import { Database } from '../../platform/database/database.js';
-import { JobsService } from '../../platform/jobs/jobs.service.js';
 import { judge, type Testimony, type Verdict } from './failure-state.js';
 
 const MAX_WITNESSES = 5;

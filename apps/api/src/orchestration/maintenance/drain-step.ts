@@ -3,7 +3,7 @@ import { DrvsError, msg, type PlanOutcome } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { DrainsService } from '../plans/drains.service.js';
 import { DrainWaits } from './drain-waits.js';
 import { type MaintenanceStep } from './maintenance-steps.js';

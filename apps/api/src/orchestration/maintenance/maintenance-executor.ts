@@ -23,10 +23,10 @@ import type {
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { leftBusy } from '../plans/departures.js';
 import { DrainsService } from '../plans/drains.service.js';
 import { DrainStep } from './drain-step.js';

@@ -9,8 +9,8 @@ import { type RetryPolicy, retry } from '../../operations/retry.js';
 import { hasEnded } from '../../operations/state-machine.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { type MaintainedNode, type MaintenanceWork, maintenanceOf } from './maintenance-work.js';
 
 /** A plan or a node is polled this often, in case a notification is lost. */

@@ -1,9 +1,9 @@
 import { DrvsError, isOlderVersion } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { nodeState } from '../../cluster/nodes/node-view.js';
-import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
-import { onDrvm } from '../../drvms/state/drvm-view.js';
-import { readGuestStopMs } from '../../drvms/state/vm-spec.js';
+import { onDrvm } from '../../drvms/model/drvm-view.js';
+import { readGuestStopMs } from '../../drvms/model/vm-spec.js';
+import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
 import type { Node } from '../../gen/client.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';

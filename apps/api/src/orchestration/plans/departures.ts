@@ -2,7 +2,7 @@ import type { ClusterPlanStep, PlanOutcome } from '@drvs/contracts';
 import { capabilitiesOf, DrvsError } from '@drvs/contracts';
 import { announceNode } from '../../cluster/nodes/announce-node.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
-import { deviceRepository } from '../../drvms/state/device.repository.js';
+import { deviceRepository } from '../../drvms/repositories/device.repository.js';
 import type { Prisma } from '../../gen/client.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import type { Transaction } from '../../platform/database/database.js';

@@ -8,7 +8,7 @@ import { LocalNodes } from '../../cluster/power/local-nodes.js';
 import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { moveGroupsOf } from '../../drvms/drain/move-groups.js';
-import { learnedPauseCosts } from '../../drvms/state/pause-costs.js';
+import { learnedPauseCosts } from '../../drvms/processes/pause-costs.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';

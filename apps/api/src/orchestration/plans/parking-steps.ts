@@ -5,7 +5,7 @@
 import { type ClusterPlanStep, capabilitiesOf, NO_RESOURCES, type ParkingAction } from '@drvs/contracts';
 import type { PlanStep } from '@drvs/policy';
 import { portOutages } from '../../cluster/slices/outages.js';
-import { heldOf } from '../../drvms/state/container-spec.js';
+import { heldOf } from '../../drvms/specs/container-spec.js';
 import { toAmounts } from '../../platform/resources/amounts.js';
 import type { LiveDrvm, LiveState } from './live-snapshot.js';
 

@@ -15,9 +15,9 @@ import type {
   StepOutcome,
 } from '../../operations/step-executor.js';
 import { transferTimeMs, vacateTimeMs } from '../../operations/transfer-time.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { forgetDepartures, leftBusy } from './departures.js';
 import { outcomeOf, summaryOf } from './plan-outcome.js';
 import { PlanParking } from './plan-parking.js';

@@ -8,21 +8,21 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
-import { SliceChanges } from '../../drvms/containers/slice-changes.js';
-import { addSizes, type SliceSize, sizeFrom } from '../../drvms/containers/slice-terms.js';
 import { between, Mover } from '../../drvms/drain/mover.js';
-import { QueueLeases } from '../../drvms/drain/queue-leases.js';
+import { RoomClaims } from '../../drvms/drain/room-claims.js';
 import { addMoves, type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/drain/slice-move.js';
-import { guaranteedOf, heldOf, termsOf } from '../../drvms/state/container-spec.js';
+import type { SliceChangeOptions } from '../../drvms/slice-changes/container-work.js';
+import { SliceChanges } from '../../drvms/slice-changes/slice-changes.js';
+import { addSizes, type SliceSize, sizeFrom } from '../../drvms/slice-changes/slice-terms.js';
+import { guaranteedOf, heldOf, termsOf } from '../../drvms/specs/container-spec.js';
 import { Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { cancellable, compensating, type RetryPolicy, retry } from '../../operations/retry.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
+import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { eachClass, fromAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { noteMove } from './departures.js';
@@ -72,7 +72,7 @@ export class PlanSlices {
     private readonly changes: SliceChanges,
     private readonly settings: SettingsService,
     private readonly tasks: TaskMoves,
-    private readonly leases: QueueLeases,
+    private readonly claims: RoomClaims,
   ) {}
 
   /** What is held of CPU is not a plan's to change while lending is on, which gives it again after the change. */
@@ -95,7 +95,7 @@ export class PlanSlices {
     if (same(before, after)) return { skipped: `lending controls the CPU limit of ${drvm} on ${node}` };
     if (same(now, after)) return { skipped: `${drvm} already has these limits on ${node}` };
     if (!same(now, before)) return { skipped: `the limits of ${drvm} on ${node} have changed meanwhile` };
-    await this.leases.during(drvmId, { key: options.key, closed: [node], arrivals: [] }, () =>
+    await this.claims.during(drvmId, { key: options.key, closed: [node], arrivals: [] }, () =>
       whenFree({ ...options, operationId: context.operationId }, (own) =>
         this.changes.resize({ drvmId, nodeId, held: after }, own),
       ),
@@ -131,8 +131,8 @@ export class PlanSlices {
         ? (own: SliceChangeOptions) => this.#moveTasks(step, sizeOf(source), own)
         : undefined;
     const arrivals = [{ from, to, pids: step.isPart ? step.pids : undefined }];
-    const lease = { key: options.key, closed: [from], arrivals };
-    const { part, ...moved } = await this.leases.during(drvmId, lease, () =>
+    const claim = { key: options.key, closed: [from], arrivals };
+    const { part, ...moved } = await this.claims.during(drvmId, claim, () =>
       step.merges || step.isPart
         ? this.#exchange(step, position, { ...options, operationId, log }, aims, moveTasks)
         : whenFree({ ...options, operationId, log }, async (own) => {

@@ -1,10 +1,10 @@
 import { DrvsError, type PlannerKind } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { systemActor } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { LoadMarks } from './load-marks.js';
 import { PlanAdmission } from './plan-admission.js';
 import { PlanRecords } from './plan-records.js';

@@ -10,7 +10,7 @@ import {
 } from '@drvs/contracts';
 import { type PlannerPolicy, plannerPolicy } from '@drvs/policy';
 import { z } from 'zod';
-import { isTimeZone } from '../../platform/jobs/due-times.js';
+import { isTimeZone } from '../../platform/background-jobs/due-times.js';
 
 const MAX_WINDOWS = 50;
 const Time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time is HH:MM');

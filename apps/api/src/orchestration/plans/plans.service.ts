@@ -13,7 +13,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { DemandForecast } from '../../cluster/power/demand-forecast.js';
-import { findDrvm } from '../../drvms/state/drvm-view.js';
+import { findDrvm } from '../../drvms/model/drvm-view.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';

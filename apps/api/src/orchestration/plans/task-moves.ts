@@ -11,14 +11,14 @@ import {
 } from '@drvs/contracts';
 import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
-import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
-import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
-import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/containers/slice-terms.js';
 import { moveGroupsOf } from '../../drvms/drain/move-groups.js';
 import { between, Mover } from '../../drvms/drain/mover.js';
 import { openSlices, SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import type { SliceMove } from '../../drvms/drain/slice-move.js';
-import { primarySliceOf } from '../../drvms/state/primary-slice.js';
+import { primarySliceOf } from '../../drvms/model/primary-slice.js';
+import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
+import { ContainerWork, type SliceChangeOptions } from '../../drvms/slice-changes/container-work.js';
+import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/slice-changes/slice-terms.js';
 import { Database } from '../../platform/database/database.js';
 import { eachClass } from '../../platform/resources/amounts.js';
 

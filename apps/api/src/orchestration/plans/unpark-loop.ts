@@ -2,10 +2,10 @@ import { DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { FENCED } from '../../cluster/nodes/fenced.js';
 import { systemActor } from '../../platform/access/actor.js';
+import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { DrainsService } from './drains.service.js';
 
 const POLL_INTERVAL_MS = 5_000;

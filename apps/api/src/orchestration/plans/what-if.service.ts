@@ -15,8 +15,8 @@ import {
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
+import { findDrvm } from '../../drvms/model/drvm-view.js';
 import { hostNeedsOf } from '../../drvms/placement/placement-terms.js';
-import { findDrvm } from '../../drvms/state/drvm-view.js';
 import type { Tenant } from '../../gen/client.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { findTenant, quotaOf } from '../../identity/tenants/tenants.service.js';

@@ -9,7 +9,7 @@ import type {
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { DEADLINE_MS, POWER_OPERATIONS, type PowerStep, powerSteps } from './power-steps.js';
 
 export const PowerWork = z.object({

@@ -5,8 +5,8 @@ import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice, PlannedStep } from '../../operations/operation-plan.js';
 import type { OperationContext, StepExecutor, StepOutcome } from '../../operations/step-executor.js';
+import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { Database } from '../../platform/database/database.js';
-import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 
 /** Longer than the agent's own limits for its downloads and for the build of an image. */
 const REFRESH_MS = 60 * 60_000;

@@ -1,6 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { Recurring } from '../../platform/background-jobs/recurring.js';
+import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { SchedulesService } from './schedules.service.js';
 
 /** How often the schedules are checked. */

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import { Recurring } from '../background-jobs/recurring.js';
 import { Database, type Transaction } from '../database/database.js';
-import { Recurring } from '../jobs/recurring.js';
 
 const SEEN_EVERY_MS = 2_000;
 /** A process that has not said for so long that it lives does not. */

@@ -1,8 +1,8 @@
 import { DrvsError, type FramePipe, type RpcHandler, RpcPeer } from '@drvs/contracts';
 import { Injectable, Logger, type OnApplicationBootstrap, type OnApplicationShutdown } from '@nestjs/common';
+import { LedgerSession } from '../background-jobs/ledger-session.js';
+import { Recurring } from '../background-jobs/recurring.js';
 import { Database } from '../database/database.js';
-import { LedgerSession } from '../jobs/ledger-session.js';
-import { Recurring } from '../jobs/recurring.js';
 import { ApiProcesses } from './api-processes.js';
 
 /** Frames, and bytes of them, that one statement carries. */

@@ -1,10 +1,10 @@
 import { Injectable, Logger } from '@nestjs/common';
+import { MAX_ATTEMPTS, pauseMs } from '../background-jobs/delivery-retry.js';
+import { LedgerSession } from '../background-jobs/ledger-session.js';
+import { Recurring } from '../background-jobs/recurring.js';
+import { RecurringService } from '../background-jobs/recurring-service.js';
 import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
-import { MAX_ATTEMPTS, pauseMs } from '../jobs/delivery-retry.js';
-import { LedgerSession } from '../jobs/ledger-session.js';
-import { Recurring } from '../jobs/recurring.js';
-import { RecurringService } from '../jobs/recurring-service.js';
 import type { Smtp } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
 import { senderOf } from './sender.js';

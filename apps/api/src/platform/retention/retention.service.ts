@@ -1,8 +1,8 @@
 import { Injectable, Logger } from '@nestjs/common';
+import { Recurring } from '../background-jobs/recurring.js';
+import { RecurringService } from '../background-jobs/recurring-service.js';
 import { Database } from '../database/database.js';
 import { unconfirmedRestore } from '../database/restore-detection.js';
-import { Recurring } from '../jobs/recurring.js';
-import { RecurringService } from '../jobs/recurring-service.js';
 import { SettingsService } from '../settings/settings.service.js';
 
 const SWEEP_EVERY_MS = 10 * 60_000;

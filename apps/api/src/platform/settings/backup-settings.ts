@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { dueTimes } from '../jobs/due-times.js';
+import { dueTimes } from '../background-jobs/due-times.js';
 
 /** What is shown in place of a secret; saved back, it would replace the only copy of the password. */
 const HIDDEN = '(set)';

@@ -3,10 +3,10 @@ import { createSecureContext, createServer, type SecureContext } from 'node:tls'
 import { DrvsError, isLoopback, PINNED_SERVER_NAME } from '@drvs/contracts';
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import { ApiProcesses } from '../api-processes/api-processes.js';
+import { Recurring } from '../background-jobs/recurring.js';
+import { RecurringService } from '../background-jobs/recurring-service.js';
 import { issueServerIdentity, type ServerIdentity } from '../certificates/authority.js';
 import { CONFIG, type Config, type SiteFiles, type TlsConfig } from '../config/config.js';
-import { Recurring } from '../jobs/recurring.js';
-import { RecurringService } from '../jobs/recurring-service.js';
 import { ApiAuthority } from './api-authority.js';
 import { readSiteCertificate } from './site-certificate.js';
 

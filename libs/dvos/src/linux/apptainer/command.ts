@@ -2,8 +2,8 @@
 
 import { resolve } from 'node:path/posix';
 import { type ContainerBind, MAX_CONTAINER_BINDS } from '@drvs/contracts';
-import { type Actions, setAll } from '../jobs/actions.js';
 import { JobError } from '../jobs/job-error.js';
+import { type Actions, setAll } from '../jobs/running/actions.js';
 import type { GuestInvocation, SlurmCommand } from '../slurm/invocation.js';
 import { EarlyOutput, OptionReader, type Options } from '../slurm/options.js';
 import { type ImageSource, startContainer } from './container-start.js';

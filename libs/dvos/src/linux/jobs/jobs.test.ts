@@ -17,10 +17,10 @@ import { scancel } from '../slurm/scancel.js';
 import { scontrol } from '../slurm/scontrol.js';
 import { squeue } from '../slurm/squeue.js';
 import { srun } from '../slurm/srun.js';
-import type { Job } from './job-record.js';
-import { JobTable } from './job-table.js';
-import { tasksOf } from './job-tasks.js';
-import { parseIndexes } from './ranges.js';
+import { parseIndexes } from './commands/ranges.js';
+import type { Job } from './records/job-record.js';
+import { JobTable } from './records/job-table.js';
+import { tasksOf } from './running/job-tasks.js';
 
 const MEMORY_BYTES = 1_024 * 2 ** 20;
 const REPORT = {

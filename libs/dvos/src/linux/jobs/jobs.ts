@@ -9,17 +9,22 @@ import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
-import { type CapacityDeps, largestSliceCpus, misfitOf } from './capacity.js';
-import { CommandPacer } from './command-pacer.js';
-import { Dependencies } from './dependencies.js';
-import type { Payload } from './job-payloads.js';
-import { countOf, type Job, type Submission } from './job-record.js';
-import type { JobTable } from './job-table.js';
-import { MailRate } from './mail-rate.js';
-import { assignProject } from './projects.js';
-import { demandOf, limitSecondsOf, requireQueuedWithin, requireWithinPolicy } from './queue-limits.js';
-import { requireRoom } from './queue-room.js';
-import { ScratchSpace } from './scratch-space.js';
+import { assignProject } from './accounting/projects.js';
+import { CommandPacer } from './commands/command-pacer.js';
+import type { Payload } from './records/job-payloads.js';
+import { countOf, type Job, type Submission } from './records/job-record.js';
+import type { JobTable } from './records/job-table.js';
+import { MailRate } from './running/mail-rate.js';
+import { type CapacityDeps, largestSliceCpus, misfitOf } from './scheduling/capacity.js';
+import { Dependencies } from './scheduling/dependencies.js';
+import {
+  demandOf,
+  limitSecondsOf,
+  requireQueuedWithin,
+  requireWithinPolicy,
+} from './scheduling/queue-limits.js';
+import { requireRoom } from './scheduling/queue-room.js';
+import { ScratchSpace } from './scheduling/scratch-space.js';
 
 const PASS_EVERY_MS = 1_000;
 const STORE_RETRY_MS = 1_000;

@@ -1,12 +1,12 @@
 /** The rows and fields of `sacct` and `sstat`. */
 
 import { TASK_UID } from '@drvs/contracts';
-import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
-import { Exit, elapsedMsOf, qosOf, type Step, sizeOf } from '../jobs/job-record.js';
-import { nodesOf } from '../jobs/job-row.js';
-import { formatHosts } from '../jobs/ranges.js';
-import { cpusOfStep, worstStepOf } from '../jobs/steps.js';
-import { formatDuration, formatInstant } from '../jobs/times.js';
+import { formatHosts } from '../jobs/commands/ranges.js';
+import { formatDuration, formatInstant } from '../jobs/commands/times.js';
+import { Exit, elapsedMsOf, qosOf, type Step, sizeOf } from '../jobs/records/job-record.js';
+import { nodesOf } from '../jobs/records/job-row.js';
+import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { cpusOfStep, worstStepOf } from '../jobs/running/steps.js';
 import { formatMiB } from './columns.js';
 import { exitTextOf, Listed, priorityOf, reasonOf, uidOf } from './job-selection.js';
 import { eligibleOf, formatTres, nameOf, tresOf } from './squeue-fields.js';

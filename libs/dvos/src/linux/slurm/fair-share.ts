@@ -1,6 +1,6 @@
-import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
-import { sharesOf } from '../jobs/job-usage.js';
-import { ACCOUNT, projectsOf } from '../jobs/projects.js';
+import { sharesOf } from '../jobs/accounting/job-usage.js';
+import { ACCOUNT, projectsOf } from '../jobs/accounting/projects.js';
+import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
 import { columnsOf, comparing, constantFields, Field, linesOf } from './columns.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { FAIR_SHARE_WEIGHT, inOrder, Listed, priorityOf, selectJobs } from './job-selection.js';

@@ -1,8 +1,8 @@
 /** Reads the invocation that native/slurm.c sends. */
 
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
-import { type Actions, ask } from '../jobs/actions.js';
 import { JobError } from '../jobs/job-error.js';
+import { type Actions, ask } from '../jobs/running/actions.js';
 import type { GuestInvocation } from './invocation.js';
 
 /** The guest is to carry out these actions, which end by sending the invocation again. */

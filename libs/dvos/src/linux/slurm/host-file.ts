@@ -1,7 +1,7 @@
 /** `SLURM_HOSTFILE` names a file with the host of each task, in order. `HOST*N` stands for N lines. */
 
+import { parseHosts, splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
-import { parseHosts, splitList } from '../jobs/ranges.js';
 import { Invocation } from './invocation.js';
 import { Options } from './options.js';
 

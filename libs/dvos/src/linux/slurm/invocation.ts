@@ -1,10 +1,10 @@
 import type { Parts } from '../../supervisor/primary/parts.js';
-import type { Actions } from '../jobs/actions.js';
-import type { Callers } from '../jobs/callers.js';
-import type { JobActor } from '../jobs/job-rights.js';
+import type { JobActor } from '../jobs/commands/job-rights.js';
 import type { Jobs } from '../jobs/jobs.js';
-import type { Runs } from '../jobs/runs.js';
-import type { Scheduling } from '../jobs/scheduling.js';
+import type { Actions } from '../jobs/running/actions.js';
+import type { Callers } from '../jobs/running/callers.js';
+import type { Runs } from '../jobs/running/runs.js';
+import type { Scheduling } from '../jobs/scheduling/scheduling.js';
 
 export type SlurmDeps = Parts<
   'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay' | 'people'

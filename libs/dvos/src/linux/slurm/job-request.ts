@@ -1,8 +1,8 @@
 /** The options that say what a job needs. */
 
 import { type JobRequest, type Localizable, MAX_SCRATCH_MIB, msg } from '@drvs/contracts';
+import { parseHosts } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
-import { parseHosts } from '../jobs/ranges.js';
 import { type Options, parsed, parsePositive } from './options.js';
 
 export const MEMORY_OPTIONS = ['mem', 'mem-per-cpu', 'mem-per-gpu'];

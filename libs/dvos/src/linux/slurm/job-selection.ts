@@ -3,14 +3,14 @@
 import type { JobState } from '@drvs/contracts';
 import { TASK_UID } from '@drvs/contracts';
 import { Parts } from '../../supervisor/primary/parts.js';
-import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
+import { sharesOf } from '../jobs/accounting/job-usage.js';
+import { parseHosts, splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
-import { type Job, qosOf, type Submission, shownStateOf } from '../jobs/job-record.js';
-import { nodesOf, type RowDeps } from '../jobs/job-row.js';
-import type { Selection } from '../jobs/job-table.js';
-import { sharesOf } from '../jobs/job-usage.js';
 import type { Jobs } from '../jobs/jobs.js';
-import { parseHosts, splitList } from '../jobs/ranges.js';
+import { type Job, qosOf, type Submission, shownStateOf } from '../jobs/records/job-record.js';
+import { nodesOf, type RowDeps } from '../jobs/records/job-row.js';
+import type { Selection } from '../jobs/records/job-table.js';
+import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
 import { type Options, wordsOf } from './options.js';
 
 export const STATE_CODES: Record<JobState | 'STOPPED', string> = {

@@ -1,8 +1,8 @@
 /** The output of Slurm's commands that is longer than a page, while the commands read it. */
 import { DrvsError } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { type Actions, ask } from '../jobs/actions.js';
 import { JobError } from '../jobs/job-error.js';
+import { type Actions, ask } from '../jobs/running/actions.js';
 
 const PAGE_CHARACTERS = 256 * 1024;
 /** Each listing holds a page and its selection of jobs. */

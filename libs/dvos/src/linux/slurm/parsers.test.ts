@@ -1,9 +1,9 @@
 import { JobRequest } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { formatHosts, formatIndexes, parseHosts, parseIndexes } from '../jobs/commands/ranges.js';
+import { formatDuration, formatInstant, parseDuration, parseInstant } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { formatHosts, formatIndexes, parseHosts, parseIndexes } from '../jobs/ranges.js';
-import { formatDuration, formatInstant, parseDuration, parseInstant } from '../jobs/times.js';
 import { columnsOf } from './columns.js';
 import { readInvocation } from './guest-request.js';
 import { JOB_OPTIONS, parseDependency } from './job-options.js';

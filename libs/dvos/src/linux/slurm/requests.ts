@@ -4,9 +4,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
 import { apptainer, runSif } from '../apptainer/command.js';
-import { type Actions, ask } from '../jobs/actions.js';
-import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
+import { type Actions, ask } from '../jobs/running/actions.js';
+import { TASK_USER } from '../jobs/running/job-environment.js';
 import { noteActivation } from './activate.js';
 import { sprio, sshare } from './fair-share.js';
 import { Question, readInvocation } from './guest-request.js';
@@ -60,7 +60,7 @@ export class SlurmRequests {
       signal.throwIfAborted();
       return kind === 'slurm' ? this.#invoke(task, fields, signal) : this.#followUp(fields, signal);
     };
-    // These two are taken for dead when they have no request waiting (jobs/callers.ts).
+    // These two are taken for dead when they have no request waiting (jobs/running/callers.ts).
     const responding = ['srun', 'salloc'].includes(fields[0] ?? '')
       ? respond()
       : this.deps.jobs.pacer.run(task.record.user ?? TASK_USER, respond);

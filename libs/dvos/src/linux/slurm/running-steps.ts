@@ -1,8 +1,8 @@
+import { splitList } from '../jobs/commands/ranges.js';
+import { formatDuration, formatInstant, formatShortDuration } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { isRunning, Job } from '../jobs/job-record.js';
-import { tasksOf } from '../jobs/job-tasks.js';
-import { splitList } from '../jobs/ranges.js';
-import { formatDuration, formatInstant, formatShortDuration } from '../jobs/times.js';
+import { isRunning, Job } from '../jobs/records/job-record.js';
+import { tasksOf } from '../jobs/running/job-tasks.js';
 import {
   ACCOUNTING_FIELDS,
   nodeListOf,

@@ -1,6 +1,6 @@
+import { splitList } from '../jobs/commands/ranges.js';
+import { parseInstant } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { splitList } from '../jobs/ranges.js';
-import { parseInstant } from '../jobs/times.js';
 import { ACCOUNTING_FIELDS, RESTARTS_FIELD, rowsOf, suffixOf } from './accounting-rows.js';
 import type { SlurmCommand } from './invocation.js';
 import { elementsOf, inOrder, selectJobs } from './job-selection.js';

@@ -2,10 +2,10 @@
 
 import type { Project } from '@drvs/contracts';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
-import { TASK_USER } from '../jobs/job-environment.js';
+import { ACCOUNT, isMember, projectsOf } from '../jobs/accounting/projects.js';
+import { formatDuration } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { ACCOUNT, isMember, projectsOf } from '../jobs/projects.js';
-import { formatDuration } from '../jobs/times.js';
+import { TASK_USER } from '../jobs/running/job-environment.js';
 import { asksForValidAccounts, peopleOf } from './fair-share.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader } from './options.js';

@@ -1,13 +1,13 @@
 import { basename, dirname, resolve } from 'node:path/posix';
 import { msg, PREEMPTIBLE_QOS, writablePathsOf } from '@drvs/contracts';
 import { unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
-import { type Actions, ask } from '../jobs/actions.js';
-import { filesOf } from '../jobs/job-environment.js';
+import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/commands/ranges.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
-import { addNotice, hasEnded, hostOf, type Job } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
-import { isLauncherVariable } from '../jobs/mpi-variables.js';
-import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/ranges.js';
+import { addNotice, hasEnded, hostOf, type Job } from '../jobs/records/job-record.js';
+import { type Actions, ask } from '../jobs/running/actions.js';
+import { filesOf } from '../jobs/running/job-environment.js';
+import { isLauncherVariable } from '../jobs/running/mpi-variables.js';
 import { useHostFile } from './host-file.js';
 import { type Invocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {

@@ -1,10 +1,10 @@
 import { SIGKILL, signalNamed } from '../../processes/signals.js';
-import { controlJobs } from '../jobs/job-control.js';
+import { controlJobs } from '../jobs/commands/job-control.js';
+import { requireOwnJobs } from '../jobs/commands/job-rights.js';
+import { splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
-import { hasEnded, isRunning, isSaved, type Job } from '../jobs/job-record.js';
-import { requireOwnJobs } from '../jobs/job-rights.js';
-import { splitList } from '../jobs/ranges.js';
-import { runningSteps, signalStep } from '../jobs/steps.js';
+import { hasEnded, isRunning, isSaved, type Job } from '../jobs/records/job-record.js';
+import { runningSteps, signalStep } from '../jobs/running/steps.js';
 import { type SlurmCommand, SUCCESS } from './invocation.js';
 import { selectJobs } from './job-selection.js';
 import { OptionReader, optionsOf, parsed } from './options.js';

@@ -1,14 +1,22 @@
 import { TASK_UID } from '@drvs/contracts';
-import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
-import { formatDependency } from '../jobs/dependencies.js';
-import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
+import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/commands/ranges.js';
+import { formatDuration, formatInstant } from '../jobs/commands/times.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
-import { elapsedMsOf, hasEnded, hostOf, isRunning, qosOf, shownStateOf, sizeOf } from '../jobs/job-record.js';
-import { nodesOf } from '../jobs/job-row.js';
-import { MAX_QUEUED_RECORDS } from '../jobs/queue-room.js';
-import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/ranges.js';
-import { KILL_WAIT_MS } from '../jobs/runs.js';
-import { formatDuration, formatInstant } from '../jobs/times.js';
+import {
+  elapsedMsOf,
+  hasEnded,
+  hostOf,
+  isRunning,
+  qosOf,
+  shownStateOf,
+  sizeOf,
+} from '../jobs/records/job-record.js';
+import { nodesOf } from '../jobs/records/job-row.js';
+import { filesOf, PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { KILL_WAIT_MS } from '../jobs/running/runs.js';
+import { defaultMemoryPerCpuMiB } from '../jobs/scheduling/capacity.js';
+import { formatDependency } from '../jobs/scheduling/dependencies.js';
+import { MAX_QUEUED_RECORDS } from '../jobs/scheduling/queue-room.js';
 import { formatMiB } from './columns.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import {

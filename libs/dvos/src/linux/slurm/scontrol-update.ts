@@ -1,13 +1,19 @@
 /** `scontrol update`. Everything is checked before anything changes. */
 import { JobRequest } from '@drvs/contracts';
-import { Dependencies } from '../jobs/dependencies.js';
-import { changeJobs } from '../jobs/job-control.js';
+import { changeJobs } from '../jobs/commands/job-control.js';
+import {
+  denied,
+  isBound,
+  isOfOtherSiteAccount,
+  type JobActor,
+  noteDecision,
+} from '../jobs/commands/job-rights.js';
+import { parseInstant } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { countOf, hasEnded, isDisplaced, isRunning, Job, Submission } from '../jobs/job-record.js';
-import { denied, isBound, isOfOtherSiteAccount, type JobActor, noteDecision } from '../jobs/job-rights.js';
-import { limitSecondsOf } from '../jobs/queue-limits.js';
-import { requireRoomToChange } from '../jobs/queue-room.js';
-import { parseInstant } from '../jobs/times.js';
+import { countOf, hasEnded, isDisplaced, isRunning, Job, Submission } from '../jobs/records/job-record.js';
+import { Dependencies } from '../jobs/scheduling/dependencies.js';
+import { limitSecondsOf } from '../jobs/scheduling/queue-limits.js';
+import { requireRoomToChange } from '../jobs/scheduling/queue-room.js';
 import { SlurmDeps } from './invocation.js';
 import { parseDependency, parseLimit, textOf } from './job-options.js';
 import { parseMiB, parseNodeCount, parseScratch } from './job-request.js';

@@ -1,8 +1,8 @@
 import type { JobAction } from '@drvs/contracts';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
-import { controlJobs } from '../jobs/job-control.js';
+import { controlJobs } from '../jobs/commands/job-control.js';
+import { requireOwnJobs } from '../jobs/commands/job-rights.js';
 import { JobError } from '../jobs/job-error.js';
-import { requireOwnJobs } from '../jobs/job-rights.js';
 import { type SlurmCommand, SUCCESS } from './invocation.js';
 import { selectJobs } from './job-selection.js';
 import { OptionReader, SLURM_VERSION } from './options.js';

@@ -1,7 +1,7 @@
-import { TASK_USER } from '../jobs/job-environment.js';
+import { formatDuration } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { elapsedMsOf, hasEnded, sizeOf } from '../jobs/job-record.js';
-import { formatDuration } from '../jobs/times.js';
+import { elapsedMsOf, hasEnded, sizeOf } from '../jobs/records/job-record.js';
+import { TASK_USER } from '../jobs/running/job-environment.js';
 import { SlurmCommand } from './invocation.js';
 import { selectJobs } from './job-selection.js';
 import { OptionReader } from './options.js';

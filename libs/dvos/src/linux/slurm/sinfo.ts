@@ -1,10 +1,10 @@
 /** The nodes are the DRVM's slices, in one partition. */
 
 import { QueuePolicy } from '@drvs/contracts';
-import { jobSlices, nodeNamesOf } from '../jobs/capacity.js';
-import { PARTITION } from '../jobs/job-environment.js';
-import { formatHosts, parseHosts } from '../jobs/ranges.js';
-import { formatShortDuration } from '../jobs/times.js';
+import { formatHosts, parseHosts } from '../jobs/commands/ranges.js';
+import { formatShortDuration } from '../jobs/commands/times.js';
+import { PARTITION } from '../jobs/running/job-environment.js';
+import { jobSlices, nodeNamesOf } from '../jobs/scheduling/capacity.js';
 import { columnsOf, comparing, constantFields, type Field, linesOf } from './columns.js';
 import type { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader, parsed, parsePositive, SLURM_VERSION } from './options.js';

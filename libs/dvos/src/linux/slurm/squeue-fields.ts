@@ -1,12 +1,12 @@
 /** The fields of a job in `squeue`. */
 
 import { TASK_UID } from '@drvs/contracts';
-import { formatDependency } from '../jobs/dependencies.js';
-import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
-import { elapsedMsOf, hostOf, leftMsOf, qosOf, shownStateOf, sizeOf } from '../jobs/job-record.js';
-import { nodesOf } from '../jobs/job-row.js';
-import { formatHosts } from '../jobs/ranges.js';
-import { formatInstant, formatShortDuration } from '../jobs/times.js';
+import { formatHosts } from '../jobs/commands/ranges.js';
+import { formatInstant, formatShortDuration } from '../jobs/commands/times.js';
+import { elapsedMsOf, hostOf, leftMsOf, qosOf, shownStateOf, sizeOf } from '../jobs/records/job-record.js';
+import { nodesOf } from '../jobs/records/job-row.js';
+import { filesOf, PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { formatDependency } from '../jobs/scheduling/dependencies.js';
 import { constantFields, Field, formatMiB } from './columns.js';
 import { Listed, licensesOf, priorityOf, reasonOf, STATE_CODES, startOf, uidOf } from './job-selection.js';
 

@@ -3,10 +3,10 @@
 import { basename } from 'node:path/posix';
 import { logFailure } from '../../driver/log-failure.js';
 import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
-import { type Actions, forkAll, setAll } from '../jobs/actions.js';
-import { jobEnvironment } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
-import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
+import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/records/job-record.js';
+import { type Actions, forkAll, setAll } from '../jobs/running/actions.js';
+import { jobEnvironment } from '../jobs/running/job-environment.js';
 import {
   allotmentOf,
   freeMemoryTag,
@@ -15,7 +15,7 @@ import {
   roomsOf,
   runningSteps,
   type StepRoom,
-} from '../jobs/steps.js';
+} from '../jobs/running/steps.js';
 import { useHostFile } from './host-file.js';
 import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {

@@ -3,8 +3,8 @@ import { DrvsError, msg, taskAddress } from '@drvs/contracts';
 import type { Command } from '../../supervisor/init/command.js';
 import type { JobHosts } from '../../supervisor/primary/kind.js';
 import { JobError } from '../jobs/job-error.js';
-import { type JobPlace, jobPlacesAt } from '../jobs/job-hosts.js';
-import { hostOf, SSH_STEP } from '../jobs/job-record.js';
+import { hostOf, SSH_STEP } from '../jobs/records/job-record.js';
+import { type JobPlace, jobPlacesAt } from '../jobs/running/job-hosts.js';
 import type { SlurmCommand, SlurmDeps } from './invocation.js';
 import { type Forward, readSshArguments } from './ssh-arguments.js';
 

@@ -1,8 +1,8 @@
 /** While its ranks run, `srun` keeps a request waiting for signals. It repeats that with their statuses when they have ended. */
 import { SIGKILL, signalByNumber } from '../../processes/signals.js';
-import { type Actions, ask } from '../jobs/actions.js';
-import { type Exit, SSH_STEP, type Step } from '../jobs/job-record.js';
-import { formatIndexes } from '../jobs/ranges.js';
+import { formatIndexes } from '../jobs/commands/ranges.js';
+import { type Exit, SSH_STEP, type Step } from '../jobs/records/job-record.js';
+import { type Actions, ask } from '../jobs/running/actions.js';
 import type { SlurmDeps } from './invocation.js';
 
 /** @param seen the position of the last signal that it has passed on */

@@ -2,13 +2,18 @@
 import { resolve } from 'node:path/posix';
 import { taskAddress } from '@drvs/contracts';
 import { shareEnvironment, unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
-import { type Actions, type Child, forkAll, setAll } from '../jobs/actions.js';
-import { earlierRunSuffix, expandPattern, partEnvironment, type RankPlace } from '../jobs/job-environment.js';
+import { formatCounts, formatHosts } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
-import { hostOf, type Job, SSH_STEP, type Step } from '../jobs/job-record.js';
-import { isLauncherVariable, mpiServerRequest, UNTIL_SERVED } from '../jobs/mpi-variables.js';
-import { formatCounts, formatHosts } from '../jobs/ranges.js';
-import { cpusOfStep, MPI_LAUNCHER, memoryLimitOfStep } from '../jobs/steps.js';
+import { hostOf, type Job, SSH_STEP, type Step } from '../jobs/records/job-record.js';
+import { type Actions, type Child, forkAll, setAll } from '../jobs/running/actions.js';
+import {
+  earlierRunSuffix,
+  expandPattern,
+  partEnvironment,
+  type RankPlace,
+} from '../jobs/running/job-environment.js';
+import { isLauncherVariable, mpiServerRequest, UNTIL_SERVED } from '../jobs/running/mpi-variables.js';
+import { cpusOfStep, MPI_LAUNCHER, memoryLimitOfStep } from '../jobs/running/steps.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
 import { type Options, oneOf, parseCount, parsed } from './options.js';

@@ -1,7 +1,7 @@
+import { parseHosts } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
-import { hostOf, type Job } from '../jobs/job-record.js';
-import { parseHosts } from '../jobs/ranges.js';
-import type { StepRequest } from '../jobs/steps.js';
+import { hostOf, type Job } from '../jobs/records/job-record.js';
+import type { StepRequest } from '../jobs/running/steps.js';
 import type { Invocation } from './invocation.js';
 import { applyTresPerTask, gpusOf, parseMiB, parseNodeCount } from './job-request.js';
 import { type Options, parseCount, parsed, parsePositive } from './options.js';

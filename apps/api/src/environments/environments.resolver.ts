@@ -1,0 +1,101 @@
+import { EnvironmentPlanView, EnvironmentView } from '@drvs/contracts';
+import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Operation, operationObject } from '../operations/operations.types.js';
+import type { Actor } from '../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  pageQuery,
+} from '../platform/graphql/connections.js';
+import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../platform/graphql/derived-types.js';
+import { IdArg } from '../platform/graphql/id-argument.js';
+import { withoutNulls } from '../platform/graphql/without-nulls.js';
+import { BuildEnvironment, EnvironmentChoice, Software } from './environment-requests.js';
+import { EnvironmentsService } from './environments.service.js';
+
+const Environment = objectType('Environment', EnvironmentView, { sizeBytes: Float });
+const EnvironmentConnection = connectionOf(Environment);
+const EnvironmentPlan = objectType('EnvironmentPlan', EnvironmentPlanView);
+const BuildEnvironmentInput = inputType('BuildEnvironmentInput', BuildEnvironment);
+export const SoftwareInput = inputType('SoftwareInput', Software);
+
+@ArgsType()
+class EnvironmentArgs extends ConnectionArgs {
+  @Field(() => ID, { nullable: true }) tenant?: string;
+}
+
+@Resolver()
+export class EnvironmentsResolver {
+  constructor(private readonly service: EnvironmentsService) {}
+
+  @Query(() => EnvironmentConnection, { description: 'Software environments, built from conda-forge' })
+  async environments(
+    @Reader() actor: Actor,
+    @Args() args: EnvironmentArgs,
+  ): Promise<Connection<EnvironmentView>> {
+    return connection(
+      await this.service.list(actor, { ...pageQuery(args), tenant: args.tenant ?? undefined }),
+      'id',
+    );
+  }
+
+  @Query(() => Environment)
+  environment(@Reader() actor: Actor, @IdArg('environment') environment: string): Promise<EnvironmentView> {
+    return this.service.show(actor, environment);
+  }
+
+  @Mutation(() => EnvironmentPlan, {
+    description: 'Shows how a list or an environment.yml is read; nothing is built',
+  })
+  planEnvironment(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => SoftwareInput }) input: object,
+  ): Promise<EnvironmentPlanView> {
+    return this.service.plan(actor, Software.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => Operation, {
+    description: 'Builds an environment, or with `replace` the next version of one that has this name',
+  })
+  async buildEnvironment(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => BuildEnvironmentInput }) input: object,
+  ): Promise<Operation> {
+    return operationObject(await this.service.build(actor, BuildEnvironment.parse(withoutNulls(input))));
+  }
+
+  @Mutation(() => Operation, {
+    description: 'Installs the current version again in the storage pools that lack it',
+  })
+  async repairEnvironment(
+    @Changer() actor: Actor,
+    @IdArg('environment') environment: string,
+  ): Promise<Operation> {
+    return operationObject(await this.service.repair(actor, environment));
+  }
+
+  @Mutation(() => Operation)
+  async deleteEnvironment(
+    @Changer() actor: Actor,
+    @IdArg('environment') environment: string,
+  ): Promise<Operation> {
+    return operationObject(await this.service.remove(actor, environment));
+  }
+
+  @Mutation(() => Boolean, { description: 'Without an environment, the DRVM loses the one that it has' })
+  async setDrvmEnvironment(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('environment', { type: () => String, nullable: true }) environment?: string | null,
+  ): Promise<boolean> {
+    await this.service.assign(
+      actor,
+      drvm,
+      EnvironmentChoice.parse({ environment: environment ?? null }).environment,
+    );
+    return true;
+  }
+}

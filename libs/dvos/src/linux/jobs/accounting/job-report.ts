@@ -1,0 +1,115 @@
+import type { JobReport, JobRequest, JobSuggestion, JobWait } from '@drvs/contracts';
+import type { QueueState } from '@drvs/policy';
+import type { JobDeps } from '../job-deps.js';
+import { elapsedMsOf, hasEnded, type Job, sizeOf } from '../records/job-record.js';
+import { type CapacityDeps, jobSlices, misfitOf, reservedCpusOf } from '../scheduling/capacity.js';
+import type { Scheduling } from '../scheduling/scheduling.js';
+import { samplesOf } from './job-profile.js';
+import { NO_SUGGESTION, suggestRequest } from './suggest-request.js';
+
+const MIB = 1_048_576;
+const MAX_TERMS_SHOWN = 20;
+
+type ReportDeps = CapacityDeps & JobDeps<'spec'> & { scheduling: Pick<Scheduling, 'state'> };
+
+export function jobReport(deps: ReportDeps, job: Job): JobReport {
+  const submission = deps.jobs.table.submissionOf(job);
+  const { run } = job;
+  const size = sizeOf(job, submission);
+  const reservedCpus = run ? reservedCpusOf(run.parts, jobSlices(deps)) : size.cpus;
+  const share = (used: number, all: number): number | null =>
+    run?.peakBytes && all > 0 ? Math.min(1, used / all) : null;
+  return {
+    directory: submission.cwd,
+    project: submission.account ?? null,
+    ranks: submission.request.ranks,
+    nodeCount: size.parts,
+    scratchMiB: submission.request.scratchMiB ?? null,
+    reservedCpus,
+    wait: job.state === 'PENDING' ? waitOf(deps.scheduling.state(), job) : null,
+    ...samplesOf(run, size),
+    moves: (run?.moves ?? []).map(({ atMs, from, to = null }) => ({
+      elapsedSeconds: Math.floor(atMs / 1_000),
+      from,
+      to,
+    })),
+    cpuEfficiency: share(run?.cpuMs ?? 0, elapsedMsOf(job) * reservedCpus),
+    memoryEfficiency: share((run?.peakBytes ?? 0) / MIB, size.memoryMiB),
+    suggestion: suggestionFor(deps, job, reservedCpus / size.cpus),
+  };
+}
+
+function waitOf({ nodes, running, waiting, usage }: QueueState, job: Job): JobWait {
+  const position = waiting.findIndex(({ id }) => id === job.id);
+  const own = waiting[position];
+  const usageOf = ({ user }: { user: string }): number => usage.get(user) ?? 0;
+  const ahead = waiting.filter(
+    (other, at) =>
+      own &&
+      !own.isDisplaced &&
+      (other.isDisplaced ||
+        (usageOf(other) === usageOf(own) ? at < position : usageOf(other) < usageOf(own))),
+  );
+  const held = Map.groupBy(
+    running.flatMap(({ parts }) => parts),
+    ({ node }) => node,
+  );
+  return {
+    jobsAhead: ahead.reduce((sum, { count }) => sum + count, 0),
+    free: nodes.map((offer) => {
+      const left = (name: 'cpus' | 'memoryMiB' | 'gpus'): number =>
+        Math.max(
+          0,
+          Math.floor((held.get(offer.node) ?? []).reduce((rest, part) => rest - part[name], offer[name])),
+        );
+      return { node: offer.node, cpus: left('cpus'), memoryMiB: left('memoryMiB'), gpus: left('gpus') };
+    }),
+    dependsOn: (job.dependency?.terms ?? [])
+      .filter(({ isMet }) => !isMet)
+      .slice(0, MAX_TERMS_SHOWN)
+      .map(({ kind, job: other }) => (other ? `${kind}:${other}` : kind)),
+    notBefore: job.notBefore ? new Date(job.notBefore).toISOString() : null,
+  };
+}
+
+/** An array is submitted again as a whole, so its largest element decides. */
+function suggestionFor(deps: ReportDeps, job: Job, cpuShare: number): JobSuggestion {
+  const { table } = deps.jobs;
+  const submission = table.submissionOf(job);
+  const members = table.membersOf(job.submission);
+  const isKnown = members.length >= (submission.array?.count ?? 1) && members.every(hasEnded);
+  if (!job.run || !isKnown || submission.isSavedAtLimit) return NO_SUGGESTION;
+  const size = sizeOf(job, submission);
+  const runs = members.map((member) => {
+    const elapsedSeconds = elapsedMsOf(member) / 1_000;
+    const meanCpus = (member.run?.cpuMs ?? 0) / 1_000 / Math.max(1, elapsedSeconds);
+    const sampled = size.cpus > 1 ? samplesOf(member.run, size).samples.map(({ cpus }) => cpus ?? 0) : [];
+    return {
+      state: member.state,
+      hasMemoryKills: member.run?.hasMemoryKills ?? member.state === 'OUT_OF_MEMORY',
+      elapsedSeconds,
+      peakCpus: Math.max(meanCpus, ...sampled) / cpuShare,
+      peakMemoryMiB: Math.max(member.run?.peakBytes ?? 0, member.run?.kernelPeakBytes ?? 0) / MIB,
+    };
+  });
+  return suggestRequest(
+    runs,
+    { ...size, ranks: submission.request.ranks, limitSeconds: job.limitSeconds },
+    {
+      memoryMiB: (wantedMiB) => fittingMemoryMiB(deps, submission.request, wantedMiB),
+      limitSeconds: (deps.spec().linux?.queue?.maxMinutes ?? Number.POSITIVE_INFINITY) * 60,
+    },
+  );
+}
+
+function fittingMemoryMiB(deps: ReportDeps, request: JobRequest, wantedMiB: number): number {
+  const slices = jobSlices(deps);
+  let [fitting, tooMuch] = [0, wantedMiB + 1];
+  while (tooMuch - fitting > 1) {
+    const memoryMiB = Math.floor((fitting + tooMuch) / 2);
+    if (misfitOf(deps, deps.jobs.scratch, { ...request, memoryMiB, memoryPerCpuMiB: undefined }, slices))
+      tooMuch = memoryMiB;
+    else fitting = memoryMiB;
+  }
+  return fitting;
+}

@@ -1,0 +1,50 @@
+/** Who may charge a project. */
+import type { Project } from '@drvs/contracts';
+import type { Parts } from '../../../supervisor/primary/parts.js';
+import { JobError } from '../job-error.js';
+import type { Submission } from '../records/job-record.js';
+
+type Submitter = Pick<Submission, 'user' | 'personId'>;
+export type SpecDeps = Parts<'spec'>;
+type MemberDeps = Parts<'spec' | 'people'>;
+
+/** What Slurm's commands show as the account of a person without a project. */
+export const ACCOUNT = 'root';
+
+export const projectsOf = ({ spec }: SpecDeps): Project[] => spec().linux?.projects ?? [];
+
+/** A shell of a shared account carries no id. */
+export function isMember(
+  { spec, people }: MemberDeps,
+  { members }: Project,
+  { user, personId }: Submitter,
+): boolean {
+  const id = personId ?? people.idOf(user, undefined);
+  const field = spec().linux?.accounts === 'site' ? 'siteAccount' : 'name';
+  return members.some((member) => (id ? member.id === id : member[field] === user));
+}
+
+/** As in Slurm, names have no case, and a person's first project is their default. @throws JobError */
+export function assignProject(
+  deps: MemberDeps,
+  submission: Submitter & Pick<Submission, 'account' | 'hasProject'>,
+): void {
+  if (projectsOf(deps).length === 0) return;
+  const own = projectsOf(deps).flatMap((project) =>
+    isMember(deps, project, submission) ? project.name : [],
+  );
+  const name = submission.account?.toLowerCase() || own[0];
+  if (name === undefined || (name === ACCOUNT && own.length === 0)) return;
+  if (!own.includes(name))
+    throw new JobError('Invalid account or account/partition combination specified', {
+      hint:
+        own.length > 0
+          ? `Your projects are ${own.join(', ')}. A manager of the DRVM can add you to another.`
+          : 'You are in no project of this DRVM. Omit --account, or ask a manager to add you.',
+    });
+  Object.assign(submission, { account: name, hasProject: true });
+}
+
+/** Undefined also if the project was removed since the submission. */
+export const projectOf = (deps: SpecDeps, { account, hasProject }: Submission): Project | undefined =>
+  hasProject ? projectsOf(deps).find(({ name }) => name === account) : undefined;

@@ -1,0 +1,115 @@
+import { type JobAction, msg } from '@drvs/contracts';
+import type { JobDeps } from '../job-deps.js';
+import { JobError } from '../job-error.js';
+import { setDetail } from '../records/job-detail.js';
+import { hasEnded, holdForOwner, isRunning, isSaved, type Job } from '../records/job-record.js';
+import type { Selection } from '../records/job-table.js';
+import { requeue } from '../running/job-end.js';
+import type { MailDeps } from '../running/job-mail.js';
+import type { Runs } from '../running/runs.js';
+import { requireRoomToChange } from '../scheduling/queue-room.js';
+import {
+  denied,
+  isBound,
+  isOfOtherSiteAccount,
+  type JobActor,
+  noteDecision,
+  overrides,
+  type RightsDeps,
+} from './job-rights.js';
+
+/** Applies `change` to the selected jobs. Resolves when that is durable. */
+export async function changeJobs(
+  { jobs }: JobDeps,
+  selections: readonly Selection[],
+  change: (job: Job) => void,
+): Promise<void> {
+  for (const selection of selections) {
+    const job = jobs.table.split(selection);
+    change(job);
+    jobs.table.saveLater(job);
+  }
+  jobs.wake();
+  await jobs.table.flush();
+}
+
+/** It passes over the jobs that have ended, except to requeue them. @throws JobError */
+export function controlJobs(
+  deps: MailDeps & RightsDeps & { runs: Pick<Runs, 'stop'> },
+  all: readonly Selection[],
+  action: JobAction,
+  actor: JobActor,
+): Promise<void> {
+  const { runs } = deps;
+  const { table } = deps.jobs;
+  const selections = all.filter(({ job }) =>
+    action === 'requeue' ? job.state !== 'PENDING' || isSaved(job) : !hasEnded(job),
+  );
+  if (action === 'cancel')
+    return changeJobs(deps, selections, (job) => {
+      noteDecision(deps, actor, job, 'cancel');
+      runs.stop(job, 'CANCELLED', msg`cancelled by ${actor.user}`);
+    });
+  if (selections.length === 0)
+    throw conflict(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
+  if (action === 'requeue') for (const { job } of selections) requireRequeueable(deps, actor, job);
+  if (action === 'release') requireReleasable(deps, actor, selections);
+  requireRoomToChange(table, selections);
+  return changeJobs(deps, selections, (job) => {
+    if (action === 'release') return release(deps, actor, job);
+    if (action !== 'requeue') return hold(deps, actor, job, action);
+    setDetail(job, msg`requeued by ${actor.user}`);
+    job.decided = job.decided?.filter((name) => name !== 'cancel');
+    if (isRunning(job) || isSaved(job)) runs.stop(job, 'PENDING');
+    else requeue(deps, job);
+  });
+}
+
+const conflict = (message: string): JobError => new JobError(message, { code: 'StateConflict' });
+
+function hold(deps: RightsDeps, actor: JobActor, job: Job, action: 'hold' | 'uhold'): void {
+  if (action === 'hold' && overrides(deps, actor, job)) {
+    job.adminHold ??= { coversUserHold: job.isHeld === true };
+    job.isHeld = true;
+    return;
+  }
+  if (!isBound(deps, actor)) job.adminHold = undefined;
+  holdForOwner(job);
+}
+
+function release(deps: RightsDeps, actor: JobActor, job: Job): void {
+  job.isHeld = isOfOtherSiteAccount(deps, actor, job) && (job.adminHold?.coversUserHold ?? job.isHeld);
+  job.adminHold = undefined;
+}
+
+function requireReleasable(deps: RightsDeps, actor: JobActor, selections: readonly Selection[]): void {
+  const byManager = selections.find(({ job }) => job.adminHold);
+  if (byManager && isBound(deps, actor))
+    throw denied(
+      `job ${deps.jobs.table.nameOf(byManager.job)} was held by a manager`,
+      'Ask a manager of the DRVM to release it.',
+    );
+  if (!byManager && selections.some(({ job }) => job.isHeld && isOfOtherSiteAccount(deps, actor, job)))
+    throw denied(
+      "with the site's accounts, a manager can release only a manager's hold",
+      "Ask the job's owner to release it.",
+    );
+}
+
+function requireRequeueable(deps: RightsDeps, actor: JobActor, job: Job): void {
+  const { id, owner, mayRequeue } = deps.jobs.table.submissionOf(job);
+  if (isOfOtherSiteAccount(deps, actor, job))
+    throw denied(
+      "with the site's accounts, only its owner can run a job again",
+      'A manager can hold or cancel it.',
+    );
+  if (job.decided?.includes('cancel') && isBound(deps, actor))
+    throw denied(
+      `job ${id} was cancelled by a manager`,
+      'Ask a manager of the DRVM before you run it again.',
+    );
+  // Its tasks would pass for those of the name's next holder.
+  if (owner && deps.people.table?.named(owner.name)?.uid !== owner.uid)
+    throw denied(`the account of job ${id} was retired`, 'Submit its script as a new job.');
+  if (!mayRequeue) throw conflict('Only batch jobs without --no-requeue can be requeued');
+}

@@ -1,0 +1,57 @@
+/** Who may change a job, or read its output. */
+import { isContainerMethod, isGoverned } from '@drvs/contracts';
+import { JobDeps } from '../job-deps.js';
+import { JobError } from '../job-error.js';
+import { Job } from '../records/job-record.js';
+import { Selection } from '../records/job-table.js';
+
+export type RightsDeps = JobDeps<'people' | 'spec'>;
+
+/** Who changes a job. `manages` depends on the request or the task, because a person's tokens differ in their access. */
+export interface JobActor {
+  readonly user: string;
+  readonly manages: boolean;
+}
+
+export const denied = (cause: string, hint?: string): JobError =>
+  new JobError(`Access/permission denied: ${cause}`, { code: 'NotAllowed', hint });
+
+const NO_MANAGER_HERE =
+  'A manager has no such rights in a job, in an application, or in an account that a limited token has used. Use `drvs job cancel` or the portal.';
+
+/** A manager's use of other people's jobs is audited. @throws JobError unless the person may act on all of them */
+export function requireOwnJobs(
+  { jobs: { table }, people }: JobDeps<'people'>,
+  { user, manages }: JobActor,
+  action: string,
+  selections: readonly Selection[],
+): void {
+  const person = { ...(people.table?.named(user) ?? { name: user }), manages };
+  // The verbs of scancel and scontrol, such as `job.hold`, are no methods of their own.
+  const method = isContainerMethod(action) ? action : 'job.control';
+  for (const { id, owner } of new Set(selections.map(({ job }) => table.submissionOf(job)))) {
+    if (owner && owner.uid !== people.table?.named(user)?.uid && !manages)
+      throw denied(
+        `job ${id} belongs to ${owner.name}`,
+        people.rights.isManager(user) ? NO_MANAGER_HERE : undefined,
+      );
+    people.rights.require(person, action, { owner, subject: `job ${id}` }, method);
+  }
+}
+
+/** Whether a manager's decisions bind the person. Without accounts or a policy, a DRVM has no managers. */
+export const isBound = ({ spec }: RightsDeps, { manages }: JobActor): boolean =>
+  isGoverned(spec().linux) && !manages;
+
+/** Whether the person acts as a manager on the job of somebody else. */
+export const overrides = ({ jobs, spec }: RightsDeps, { user, manages }: JobActor, job: Job): boolean =>
+  isGoverned(spec().linux) && manages && jobs.table.submissionOf(job).user !== user;
+
+/** Whether the job runs as another person's site account, on whose behalf not even a manager may start or change it. */
+export const isOfOtherSiteAccount = ({ jobs, people }: RightsDeps, { user }: JobActor, job: Job): boolean =>
+  people.hasSiteAccounts && jobs.table.submissionOf(job).user !== user;
+
+/** Records a change as a manager's decision, if it is one. */
+export function noteDecision(deps: RightsDeps, actor: JobActor, job: Job, name: string): void {
+  if (overrides(deps, actor, job)) job.decided = [...new Set(job.decided).add(name)];
+}

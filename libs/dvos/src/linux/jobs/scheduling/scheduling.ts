@@ -1,0 +1,390 @@
+/** Gives the scheduler its input, carries out its decisions, and knows why each job waits. */
+
+import { randomUUID } from 'node:crypto';
+import { capabilitiesOf, type JobCounts, type Localizable } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import {
+  expectedWaits,
+  type NodeAmounts,
+  placeJob,
+  type QueueState,
+  type RunningJob,
+  type Schedule,
+  scheduleJobs,
+  type WaitingJob,
+} from '@drvs/policy';
+import { logFailure } from '../../../driver/log-failure.js';
+import type { Task } from '../../../supervisor/primary/task.js';
+import { Budgets } from '../accounting/budgets.js';
+import { chargeOf } from '../accounting/job-usage.js';
+import { type ResumeDeps, resumeJob } from '../drain/job-resume.js';
+import { RoomClaims } from '../drain/room-claims.js';
+import type { JobDeps } from '../job-deps.js';
+import { borrowedRooms, lessLoans } from '../loans/loans.js';
+import { storedDetailOf } from '../records/job-detail.js';
+import {
+  countOf,
+  isDisplaced,
+  isRecalled,
+  isRunning,
+  isSaved,
+  isStopped,
+  type Job,
+  leftMsOf,
+} from '../records/job-record.js';
+import type { JobTable } from '../records/job-table.js';
+import { checkStart, type StartDeps, startJob } from '../running/job-start.js';
+import { heldPartsOf } from '../running/job-tasks.js';
+import type { Runs } from '../running/runs.js';
+import { largestSliceCpus } from './capacity.js';
+import { Dependencies } from './dependencies.js';
+import { type Obstacle, Prospects } from './prospects.js';
+import { Allowances, Demand, demandOf } from './queue-limits.js';
+import { StartFailures } from './start-failures.js';
+
+/** A task is moved for another job at most this often. */
+const MOVE_COOL_DOWN_MS = 600_000;
+/** Saved jobs take room on the pool. Once there are this many, they go before those that have not started. */
+const MAX_SAVED_JOBS = 32;
+/** Jobs with these reasons do not keep their DRVM from being idle. */
+const STUCK = [
+  'JobHeldUser',
+  'JobHeldAdmin',
+  'DependencyNeverSatisfied',
+  'Dependency',
+  'BadConstraints',
+  'InvalidAccount',
+  'DiskLimit',
+  'AccountNotAllowed',
+  'AssocGrpCPUMinutesLimit',
+  'AssocGrpGRESMinutes',
+];
+/** Enough for a reboot. After a longer maintenance, idle nodes cost more than the saved job's wait. */
+const KEEP_ROOM_MS = 3_600_000;
+/** While the API is away, a loan that no slice has applied binds its job for this long. */
+const LOAN_NOTE_MS = 30_000;
+/** A saved job shows `JobSaved` in place of these reasons. */
+const WAITS_FOR_ROOM = ['None', 'Priority', 'Resources', 'ReqNodeNotAvail'];
+/** How often the first in line is checked for what would make its start fail. */
+const CHECK_START_EVERY_MS = 5_000;
+const STOPPED_DETAIL =
+  'stopped because a disk limit is reached or the storage pool is full; it continues when there is room. Its time counts only while its owner is over their limit and other jobs wait';
+const HALTED_DETAIL =
+  'stopped because its user no longer has access to the DRVM; it keeps its CPUs and memory until they have access again, or a manager cancels it';
+
+export class Scheduling {
+  counts: JobCounts = { active: 0, waiting: 0 };
+  readonly claims: RoomClaims;
+  /** As of the last pass. The jobs that only wait for their turn are not listed. */
+  readonly #obstacles = new Map<number, Obstacle>();
+  readonly #movedAtMs = new WeakMap<Task, number>();
+  readonly #failures: StartFailures;
+  /** By person. */
+  readonly #checkStartAt = new Map<string, number>();
+  /** Computed on demand, at most once between two passes. */
+  #forecast: { at: number; waits: Map<number, number> } | undefined;
+  /** By job with a loan that it has not started on, as the API last listed them: whether it may start on it. */
+  #loans = { isUsable: new Map<number, boolean>(), until: new Deadline(0) };
+  #commonReason = 'None';
+
+  constructor(
+    private readonly deps: StartDeps &
+      ResumeDeps &
+      JobDeps<'track' | 'migrate'> & { runs: Pick<Runs, 'stop'> },
+    private readonly table: JobTable,
+  ) {
+    this.#failures = new StartFailures(table);
+    this.claims = new RoomClaims(deps);
+  }
+
+  noteLoans(loans: readonly { job: number; isUsable: boolean }[]): void {
+    this.#loans = {
+      isUsable: new Map(loans.map(({ job, isUsable }) => [job, isUsable])),
+      until: new Deadline(LOAN_NOTE_MS),
+    };
+    if (loans.length > 0) this.deps.jobs.wake();
+  }
+
+  /** Null unless the job waits or is stopped. */
+  reasonOf(job: Job): string | null {
+    if (isStopped(job)) return job.run!.isHalted ? 'InvalidAccount' : 'DiskFull';
+    if (job.state !== 'PENDING') return null;
+    const reason = ownReasonOf(job) ?? this.#obstacles.get(job.id)?.reason ?? this.#commonReason;
+    return isSaved(job) && WAITS_FOR_ROOM.includes(reason) ? 'JobSaved' : reason;
+  }
+
+  /** What keeps the job from running now, or else what last happened to it. */
+  detailOf(job: Job): Localizable | undefined {
+    if (isStopped(job)) return job.run!.isHalted ? HALTED_DETAIL : STOPPED_DETAIL;
+    return (job.state === 'PENDING' && this.#obstacles.get(job.id)?.detail) || storedDetailOf(job);
+  }
+
+  expectedStartOf(job: Job): number | undefined {
+    if (job.state !== 'PENDING' || job.isHeld) return undefined;
+    if (ownReasonOf(job)) return job.notBefore;
+    this.#forecast ??= { at: Date.now(), waits: expectedWaits(this.state()) };
+    const waitMs = this.#forecast.waits.get(job.id);
+    return waitMs === undefined ? undefined : this.#forecast.at + waitMs;
+  }
+
+  /** The scheduler's input as it is now. */
+  state(): QueueState {
+    return this.#stateOf(this.table.active());
+  }
+
+  run(): void {
+    const { table, deps } = this;
+    const active = table.active();
+    this.#obstacles.clear();
+    this.#failures.prune();
+    const prospects = new Prospects(deps, this.#failures);
+    const { state, borrowed } = this.#withoutBorrowers(this.#stateOf(active, prospects));
+    this.#forecast = undefined;
+    const { starts, moves, movesFor, first, tooLarge } = scheduleJobs(state);
+    this.#commonReason = first ? 'Priority' : 'None';
+    for (const job of tooLarge.map((id) => table.find(id)!))
+      this.#obstacles.set(
+        job.id,
+        prospects.of(job, table.submissionOf(job)).obstacle ?? { reason: 'Resources' },
+      );
+    deps.jobs.isContended = Boolean(first);
+    if (first) this.#noteFirst(table.find(first.id)!);
+    const oversized = active.filter(({ id }) => this.#obstacles.get(id)?.lacksResources);
+    this.counts = {
+      active: active.reduce(
+        (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)!) ? countOf(job) : 0),
+        0,
+      ),
+      waiting:
+        state.waiting.reduce((sum, { count }) => sum + count, 0) +
+        oversized.reduce((sum, job) => sum + countOf(job), 0) -
+        starts.length,
+    };
+    for (const { id, parts } of [...starts, ...borrowed]) {
+      const job = table.find(id)!;
+      this.#loans.isUsable.delete(id);
+      if (isSaved(job)) resumeJob(deps, job, parts, this.#failures);
+      else if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
+        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, this.#failures);
+    }
+    if (moves.length > 0) void deps.track(this.#move(moves, movesFor!));
+  }
+
+  /** With what they take of the DRVM's own room. */
+  running(): RunningJob[] {
+    const loans = borrowedRooms(this.deps);
+    return this.table
+      .active()
+      .filter(isRunning)
+      .map((job) => this.#runningOf(job, loans.get(job.id) ?? []));
+  }
+
+  /**
+   * A job with a loan starts only on that loan, because the agent kills its tasks on the node when the loan ends.
+   * @returns the state without those jobs, and the starts of those whose loans have arrived
+   */
+  #withoutBorrowers(all: QueueState): { state: QueueState; borrowed: Schedule['starts'] } {
+    const loans = borrowedRooms(this.deps);
+    const { isUsable, until } = this.#loans;
+    const hasLoan = ({ id }: WaitingJob): boolean => loans.has(id) || (isUsable.has(id) && !until.hasPassed);
+    const borrowed = all.waiting.filter(hasLoan).flatMap(({ id, request }) => {
+      const rooms = (loans.get(id) ?? []).filter(({ node }) => all.nodes.some((each) => each.node === node));
+      const parts =
+        isUsable.get(id) &&
+        placeJob(
+          request,
+          rooms.map((room) => ({ ...room, parts: 0 })),
+        );
+      return parts ? { id, parts } : [];
+    });
+    return { state: { ...all, waiting: all.waiting.filter((job) => !hasLoan(job)) }, borrowed };
+  }
+
+  #noteFirst(job: Job): void {
+    this.#obstacles.set(job.id, { reason: 'Resources' });
+    const { user } = this.table.submissionOf(job);
+    if (Date.now() < (this.#checkStartAt.get(user) ?? 0)) return;
+    this.#checkStartAt.set(user, Number.POSITIVE_INFINITY);
+    void checkStart(this.deps, job, this.#failures).then(() =>
+      this.#checkStartAt.set(user, Date.now() + CHECK_START_EVERY_MS),
+    );
+  }
+
+  #stateOf(active: readonly Job[], prospects = new Prospects(this.deps, this.#failures)): QueueState {
+    // A job that a drain has saved keeps its licenses and its place within limits, or it might not get them back.
+    const admitted = active.filter((job) => isRunning(job) || isDisplaced(job));
+    const byArray = Map.groupBy(admitted, ({ submission }) => submission);
+    const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
+    const dependencies = new Dependencies(this.table);
+    const budgets = new Budgets(this.deps);
+    const policy = this.deps.spec().linux?.queue;
+    const allowances = new Allowances(policy ?? {});
+    const sliceCpus = largestSliceCpus(this.deps);
+    const demand = (job: Job): Demand => demandOf(job, this.table.submissionOf(job), sliceCpus);
+    for (const job of admitted) allowances.hold(demand(job));
+    const savedRank = active.filter(isSaved).length < MAX_SAVED_JOBS ? 1 : -1;
+    const usage = new Map(
+      this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
+    );
+    // Licenses are handed out in this order, so they too go by fair share.
+    const usageOf = (job: Job): number =>
+      (policy?.licenses && usage.get(this.table.submissionOf(job).user)) ?? 0;
+    const waiting = active
+      .filter(
+        (job) =>
+          job.state === 'PENDING' &&
+          !this.deps.jobs.isBusy(job) &&
+          this.#isEligible(job, dependencies, budgets),
+      )
+      .sort(
+        (a, b) =>
+          usageOf(a) - usageOf(b) ||
+          (a.nice ?? 0) - (b.nice ?? 0) ||
+          Number(isRecalled(b)) - Number(isRecalled(a)) ||
+          savedRank * (Number(!!a.run) - Number(!!b.run)) ||
+          a.submission - b.submission ||
+          (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
+      )
+      .flatMap((job) =>
+        this.#waitingOf(job, prospects, started, (count) =>
+          policy ? allowances.take(demand(job), count) : { count },
+        ),
+      );
+    const running = this.running();
+    return {
+      nodes: prospects.nodes.filter(({ node }) => !this.claims.isClosed(node)),
+      running: [
+        ...running,
+        ...this.claims.arrivals(running),
+        ...active.filter(isDisplaced).flatMap((job) => this.#keptRoomOf(job, prospects)),
+      ],
+      waiting,
+      usage,
+    };
+  }
+
+  /**
+   * A saved job keeps its room, or it would wait for the jobs that took it when its node returns.
+   * Other saved jobs may take that room, unless it cannot fit without that node.
+   */
+  #keptRoomOf(job: Job, prospects: Prospects): RunningJob | [] {
+    const leftMs = (job.run!.pausedAt ?? 0) + KEEP_ROOM_MS - Date.now();
+    if (!isSaved(job) || job.isHeld || leftMs <= 0) return [];
+    const needsNode = prospects.of(job, this.table.submissionOf(job)).obstacle?.reason === 'ReqNodeNotAvail';
+    const keptFor = needsNode ? undefined : job.id;
+    return { id: 0, user: '', parts: heldPartsOf(this.deps, job), leftMs, keptFor };
+  }
+
+  #isEligible(job: Job, dependencies: Dependencies, budgets: Budgets): boolean {
+    const isMet = isDisplaced(job) || dependencies.isMet(job);
+    if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
+      this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
+    const obstacle = !isMet
+      ? { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' }
+      : this.#limitOn(job, budgets);
+    if (obstacle) this.#obstacles.set(job.id, obstacle);
+    return obstacle === undefined && ownReasonOf(job) === undefined;
+  }
+
+  /** A job that a drain has saved was running, and no budget ends a running job. */
+  #limitOn(job: Job, budgets: Budgets): Obstacle | undefined {
+    if (this.deps.files.usage.isOverLimit(this.table.submissionOf(job).owner?.uid))
+      return { reason: 'DiskLimit' };
+    return isDisplaced(job) ? undefined : budgets.obstacleOf(job);
+  }
+
+  /** @param started by array, its jobs that run or may start */
+  #waitingOf(
+    job: Job,
+    prospects: Prospects,
+    started: Map<number, number>,
+    take: (count: number) => ReturnType<Allowances['take']>,
+  ): WaitingJob | [] {
+    const submission = this.table.submissionOf(job);
+    const { user, array } = submission;
+    const { request, doubtfulNodes, obstacle } = prospects.of(job, submission);
+    if (request === undefined) {
+      this.#obstacles.set(job.id, obstacle!);
+      return [];
+    }
+    const waiting = { id: job.id, user, limitMs: leftMsOf(job), request, doubtfulNodes };
+    if (isDisplaced(job)) return { ...waiting, count: 1, isDisplaced: true };
+    const others = started.get(job.submission) ?? 0;
+    const isSingleton = job.dependency?.terms.some(({ kind }) => kind === 'singleton');
+    const wanted = Math.min(
+      isSingleton ? 1 : countOf(job),
+      (array?.maxRunning || Number.POSITIVE_INFINITY) - others,
+    );
+    const { count, reason = 'JobArrayTaskLimit' } = wanted > 0 ? take(wanted) : { count: 0 };
+    if (count === 0) {
+      this.#obstacles.set(job.id, { reason });
+      return [];
+    }
+    if (array) started.set(job.submission, others + count);
+    return { ...waiting, count };
+  }
+
+  /** A task that is moving holds room on both nodes. */
+  #runningOf(job: Job, loans: readonly NodeAmounts[]): RunningJob {
+    const { table, peers } = this.deps;
+    const { user, request } = this.table.submissionOf(job);
+    const parts = heldPartsOf(this.deps, job);
+    // A job that a drain has taken off the nodes that it asked for may move again, as to make room for a saved one.
+    const isOnAskedNode = parts.some(({ node }) => request.nodes?.includes(node));
+    const mayMove =
+      job.state === 'RUNNING' &&
+      !this.claims.isAnyHeld &&
+      loans.length === 0 &&
+      !request.isExclusive &&
+      !isOnAskedNode &&
+      !request.excludedNodes;
+    const own = parts.map((part) => ({
+      ...part,
+      pauseMs: mayMove && part.gpus === 0 ? this.#pauseMsOf(table.find(part.pid)) : undefined,
+    }));
+    const arriving = parts.flatMap((part) => {
+      const target = table.find(part.pid)?.destination;
+      return target === undefined || peers.nameOf(target) === part.node
+        ? []
+        : { ...part, node: peers.nameOf(target) };
+    });
+    return {
+      id: job.id,
+      user,
+      parts: [...lessLoans(own, loans), ...arriving],
+      leftMs: isStopped(job)
+        ? Number.POSITIVE_INFINITY
+        : job.state === 'RUNNING'
+          ? Math.max(0, leftMsOf(job))
+          : 0,
+    };
+  }
+
+  #pauseMsOf(task: Task | undefined): number | undefined {
+    if (task?.state !== 'running' || task.record.pinned || task.destination !== undefined) return undefined;
+    if (this.deps.table.containersOf(task.pid).length > 0) return undefined;
+    if (performance.now() < (this.#movedAtMs.get(task) ?? -MOVE_COOL_DOWN_MS) + MOVE_COOL_DOWN_MS)
+      return undefined;
+    const { pauseMsFixed, pauseMsPerMiB } = capabilitiesOf('linux').migration!.cost;
+    return pauseMsFixed + (pauseMsPerMiB * task.memoryBytes) / 1_048_576;
+  }
+
+  /** @param closed the nodes on which the moves make room */
+  async #move(moves: Schedule['moves'], closed: string[]): Promise<void> {
+    const { table, migrate } = this.deps;
+    const [key, claim] = [randomUUID(), { closed, arrivals: [] }];
+    this.claims.set(key, claim, Number.POSITIVE_INFINITY);
+    const moving = moves.map(async ({ id, part, to }) => {
+      const { pid } = this.table.find(id)!.run!.parts[part]!;
+      this.#movedAtMs.set(table.known(pid), performance.now());
+      await migrate(pid, to, randomUUID());
+    });
+    await Promise.all(moving.map((move) => move.catch(logFailure('making room for a job'))));
+    this.claims.set(key, claim, 0);
+  }
+}
+
+function ownReasonOf({ isHeld, adminHold, notBefore = 0 }: Job): string | undefined {
+  if (isHeld) return adminHold ? 'JobHeldAdmin' : 'JobHeldUser';
+  return notBefore > Date.now() ? 'BeginTime' : undefined;
+}
