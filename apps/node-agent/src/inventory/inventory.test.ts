@@ -16,7 +16,13 @@ test("this host's own resources are found, as the inventory's schema wants them"
   const inventory = NodeInventory.parse({
     ...facts,
     offered: offeredShare({ ...facts, notes, diskFreeGiB }, NOTHING),
-    enforcement: { cpu: 'fuel-only', memory: 'kernel-only', namespaces: [], user: 'shared-uid', notes },
+    enforcement: {
+      cpu: 'fuel-only',
+      memory: 'kernel-only',
+      namespaces: [],
+      user: 'shared-uid',
+      notes: notes.map(String),
+    },
     agentVersion: '0',
   });
   expect(inventory.host.cpuMilli).toBeLessThanOrEqual(cpus().length * 1_000);
