@@ -57,7 +57,7 @@ export async function renewAuthority(authority: Authority, now: Date): Promise<s
 }
 
 const signingKeyOf = ({ privateKey }: Authority): Promise<webcrypto.CryptoKey> =>
-  webcrypto.subtle.importKey('pkcs8', privateKey, ALGORITHM, false, ['sign']);
+  webcrypto.subtle.importKey('pkcs8', new Uint8Array(privateKey), ALGORITHM, false, ['sign']);
 
 async function selfSigned(name: string, keys: webcrypto.CryptoKeyPair, now: Date): Promise<string> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({

@@ -76,7 +76,7 @@ export class VcpuThread {
       paged,
     };
     this.#worker = new Worker(MAIN, { name: 'vcpu', workerData, transferList: [port], execArgv: [] });
-    this.#worker.on('error', (error) => this.#fail(error));
+    this.#worker.on('error', (error: Error) => this.#fail(error));
     void this.#mailbox.watch(() => {
       if (!this.#isClosed) this.#poll();
       return !this.#isClosed;
