@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { AuditArchiveView, Problem } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CONFIG, type Config } from '../../apps/api/src/platform/config/config.js';
 import { verifyArchives } from '../../apps/cli/src/audit-archives.js';
 import { type StartedCluster, startCluster } from '../support/cluster.js';

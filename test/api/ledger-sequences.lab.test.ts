@@ -1,7 +1,7 @@
 import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { placeDrvm } from '@drvs/policy';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import pg from 'pg';
 import { InventoryService } from '../../apps/api/src/cluster/nodes/inventory.service.js';
 import { DrvmCreationService } from '../../apps/api/src/drvms/lifecycle/drvm-creation.service.js';

@@ -13,7 +13,7 @@ import {
 import { parseInstant, parseMemoryMiB } from '@drvs/input';
 import { readTable } from '@drvs/input/tables';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { fromZod, toDrvsError, toProblem } from '../../apps/api/src/platform/http/problem.filter.js';
 import { errorTexts } from '../support/error-texts.js';

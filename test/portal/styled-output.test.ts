@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { styledOutput } from '../../apps/portal/src/parts/styled-output.js';
 
 const shown = (output: string) =>

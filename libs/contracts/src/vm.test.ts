@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { layOutGuests, lenderChargeMiB, vmRoomMiB } from './vm.js';
 
 test('guests and their remote memory fit their slices, with the copies of a share apart', () => {

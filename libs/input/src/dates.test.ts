@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InputError, parseEnd, parseInstant, parseStart } from './index.js';
 
 const zone = process.env.TZ;

@@ -1,7 +1,7 @@
 // Takes a `linux` DRVM in each state through each event. An operator then repairs the site as the manual says, and the DRVM
 // must be whole. CI runs the pairs that once failed, and one that PROPERTY_SEED chooses; the lab runs all.
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LoanLedger } from '../../../apps/api/src/drvms/allocations/loan-ledger.js';
 import { SilentPrimaries } from '../../../apps/api/src/orchestration/failure/silent-primaries.js';
 import { until } from '../../support/cluster.js';

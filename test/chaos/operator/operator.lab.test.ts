@@ -5,7 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, expect } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { isInstalled } from '../../support/installed-programs.js';
 import { testWith } from '../../support/requirements.js';

@@ -1,6 +1,6 @@
 import { DrvsError, localize } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readEnvironmentFile } from './environment-file.js';
 import { commonPlatform, ofMainArchitecture } from './environment-platform.js';
 import { readSoftware } from './environment-requests.js';

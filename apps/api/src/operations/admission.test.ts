@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { admit, type UnderWay, type Waiting } from './admission.js';
 
 const places = { atOnce: 100, perTenant: 100, perNode: 100 };

@@ -1,6 +1,6 @@
 import { InputError } from '@drvs/input';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Failure } from '../failure.js';
 import { ClusterFile } from './cluster-file.js';
 

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { valueOr } from '@drvs/contracts';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DownloadNames } from './download-names.js';
 
 const NAMES = [

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join, posix, win32 } from 'node:path';
 import { valueOr } from '@drvs/contracts';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parsePlace } from '../commands/copy.js';
 import { PathRules } from './path-rules.js';
 import { uploadMode } from './upload-mode.js';

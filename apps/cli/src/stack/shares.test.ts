@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { shareOf } from './shares.js';
 
 describe('the shares of one machine', () => {

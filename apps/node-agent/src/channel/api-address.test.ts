@@ -1,6 +1,6 @@
 import { joinToken, parseFingerprint, parseJoinToken } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseConfig } from '../config.js';
 import { apiAddress } from './api-address.js';
 

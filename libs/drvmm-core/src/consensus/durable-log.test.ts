@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SeededRandom } from '../simulation/seeded-random.js';
 import { VirtualDisk } from '../simulation/virtual-disk.js';
 import { DurableLog, recoverLog } from './durable-log.js';

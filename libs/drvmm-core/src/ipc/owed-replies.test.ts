@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { OwedReplies } from './owed-replies.js';
 
 it('knows who waits for a reply as a Map would', () => {

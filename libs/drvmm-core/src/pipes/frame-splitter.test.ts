@@ -1,6 +1,6 @@
 import { MAX_FRAME_BYTES } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FrameSplitter, LENGTH_BYTES } from './frame-splitter.js';
 
 function streamOf(frames: readonly Uint8Array[]): Uint8Array {

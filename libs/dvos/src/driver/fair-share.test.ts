@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fitsShare, surplusOf, withReserve } from './fair-share.js';
 
 const sum = (entries) => entries.reduce((total, { amount }) => total + amount, 0);

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DiskShares } from './disk-shares.js';
 
 const CAPACITY = 1_000;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SettingsError, SettingsFile } from './settings-file.js';
 
 const KEYS = ['DRVS_API_URL', 'DRVS_HOST', 'DRVS_PORTS', 'DRVS_OFFER_MEMORY_MIB', 'DRVS_ENROL_TOKEN'];

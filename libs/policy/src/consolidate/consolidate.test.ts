@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ClusterState } from '../plan/cluster-state.js';
 import { planWake } from '../power/wake.js';
 import { aCluster, aNode, inputFor } from '../testing/cluster-builder.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planEmptying, planForcedEmptying } from './empty-slice.js';
 import { copyOf, occupy } from './place-job.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planBalance, planConsolidation, planDrain, plannerPolicy, planReallocation } from '../index.js';
 import type { ClusterSnapshot } from '../snapshot/cluster-snapshot.js';
 import { excessOf, totalsOf, violationsOf } from '../testing/invariants.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type DemandHour, expectedDemand, mostWithin } from './week-forecast.js';
 
 const HOUR = 3_600_000;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planMemoryReturn, planMemoryShift } from './memory-shift.js';
 
 const slices = (...used: (number | null)[]) =>

@@ -1,6 +1,6 @@
 import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { distribute } from './distribute.js';
 import { planResize, type ResizableSlice, type ResizeNode, type ResizeRequest } from './resize.js';
 

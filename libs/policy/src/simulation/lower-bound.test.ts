@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { wattsOf } from '../plan/score.js';
 import { DEFAULT_POLICY, plannerPolicy } from '../planner-policy.js';
 import { capacityOf } from '../snapshot/amounts.js';

@@ -1,6 +1,6 @@
 import { RESOURCE_CLASSES } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { plannerPolicy } from '../planner-policy.js';
 import { aCluster, aNode } from '../testing/cluster-builder.js';
 import { randomCluster } from '../testing/random-cluster.js';

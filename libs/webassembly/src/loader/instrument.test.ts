@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import binaryen from 'binaryen';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { instrument } from './instrument.js';
 import { LOADER_VERSION, readMeta } from './meta.js';
 import { Miniature, type MiniatureOptions, StoppedByTest } from './miniature-kernel.js';

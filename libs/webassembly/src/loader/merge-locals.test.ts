@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BinaryReader, BinaryWriter } from './binary.js';
 import { op } from './instructions.js';
 import { mergeLocals } from './merge-locals.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { DrvsError, type ErrorCode } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
 import binaryen from 'binaryen';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BinaryWriter } from './binary.js';
 import { KNOWN_IMPORTS, knownImport } from './imports.js';
 import { parseModule } from './module.js';

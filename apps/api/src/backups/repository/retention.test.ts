@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expiredBackups, lapsedBackups } from './retention.js';
 
 const LEAST = { timeZone: 'UTC', keepLast: 1, keepDaily: 0, keepWeekly: 0, keepMonthly: 0 };

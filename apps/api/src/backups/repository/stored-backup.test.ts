@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describeWith } from '../../../../../test/support/requirements.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { Restic } from './restic.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { byHour, energyOf, type NodeDraw } from './energy-account.js';
 
 const node = (more: Partial<NodeDraw> = {}): NodeDraw => ({

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { protectionOf } from './protection.js';
 
 const NOW = 1_800_000_000_000;

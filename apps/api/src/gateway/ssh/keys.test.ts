@@ -1,6 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import ssh2 from 'ssh2';
 import { hostKeyOf, readPublicKey, sshFingerprint } from './keys.js';
 

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { loginFrame } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loginFrames } from './login-frames.js';
 
 const read = (chunks) =>

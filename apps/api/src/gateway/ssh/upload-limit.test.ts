@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { DrvsError } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { UploadLimit } from './upload-limit.js';
 
 const INIT = Buffer.of(0, 0, 0, 5, 1, 0, 0, 0, 3);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planQuery } from './telemetry-query.js';
 
 const NOW = 1_800_000_000;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { addSums, apportion, NOTHING } from './apportion.js';
 
 const hours = fc.integer({ min: 0, max: 1e6 }).map((value) => value / 100);

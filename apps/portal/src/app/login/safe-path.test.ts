@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { safePath } from './safe-path.js';
 
 test.each([null, '/\t/host', '/\n\\host', '/.//host', '//host', 'javascript:0'])('%j leads home', (path) => {

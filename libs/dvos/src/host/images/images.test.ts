@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, describe, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dockerSave, ociLayout, symlink, tarOf } from '../../../../../test/support/image-archives.js';
 import { describeWith } from '../../../../../test/support/requirements.js';
 import { convert } from './converter/convert.js';

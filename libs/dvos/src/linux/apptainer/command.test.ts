@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readEnvFile } from './env-file.js';
 
 test('an env-file has the comments and quotes of a shell', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type MoveSteps, runMove } from './move-protocol.js';
 
 type Node = 'source' | 'target';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isWorthRepeating } from './pre-copy.js';
 
 const MIB = 1_048_576;

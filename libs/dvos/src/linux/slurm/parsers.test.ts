@@ -1,6 +1,6 @@
 import { JobRequest } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatHosts, formatIndexes, parseHosts, parseIndexes } from '../jobs/commands/ranges.js';
 import { formatDuration, formatInstant, parseDuration, parseInstant } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';

@@ -1,5 +1,5 @@
 import { expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ANA, BETO, CARLA, GROUP, PersonalDrvm, TEAM } from '../../../../../test/support/personal-drvm.js';
 import { describeAsRoot, describeWith } from '../../../../../test/support/requirements.js';
 

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ArchiveMethods, hostUidOf, TASK_UID, TreePage, WithBody } from '@drvs/contracts';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { parseParameters } from '../../driver/methods.js';
 import { bytesOf, nameOf } from './names.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Frame, ProtocolViolation, words } from './frames.js';
 import { newResumableState, ResumableChannel } from './resumable-channel.js';
 

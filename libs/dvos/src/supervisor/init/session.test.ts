@@ -1,7 +1,7 @@
 // A task can replace its init, so the session must withstand any bytes. test/conformance/linux-init.test.ts has a real init.
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeFrame, Frame, FrameReader, PROTOCOL_VERSION, words } from './frames.js';
 import { InitSession, OUTPUT_WINDOW_BYTES } from './session.js';
 

@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as tick } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeFrame } from '../../supervisor/init/frames.js';
 import { guestFileMethods } from './file-methods.js';
 import { GuestAgent } from './guest-agent.js';

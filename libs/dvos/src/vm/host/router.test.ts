@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { eventually } from '../../../../../test/support/stack.js';
 import { listeningPaths } from '../../host/network/unix-sockets.js';

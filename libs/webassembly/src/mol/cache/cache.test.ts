@@ -1,6 +1,6 @@
 import { type Endpoint, SUSPENDED } from '@drvs/drvmm-core';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RIGHT, SEEK_CUR, SEEK_END, SEEK_SET } from '../../abi/vfs-calls.js';
 import { VfsServer } from '../../storage/vfs/main.js';
 import { MemoryStore } from '../../storage/vfs/store.js';

@@ -28,7 +28,7 @@ import {
   SUSPENDED,
 } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Credentials, ROOT } from '../../abi/credentials.js';
 import * as calls from '../../abi/ds-calls.js';
 import type { ServerPort } from '../../abi/server.js';

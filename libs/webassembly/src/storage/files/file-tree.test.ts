@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TreeBatch, UPLOAD_MODE } from '@drvs/contracts';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { openStorage, type Storage } from '../storage.js';
 import { VfsServer } from '../vfs/main.js';
 import { fileMethods } from './file-methods.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { OutputPiece } from '@drvs/dvos/processes';
 import { HostOutputStore, SEGMENT_BYTES } from '@drvs/dvos/processes';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import { type TtyControl, TtyServer } from './main.js';
 

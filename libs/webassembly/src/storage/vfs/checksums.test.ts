@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from '
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import { type HostFiles, hostFiles } from './host-files.js';
 import { dataPath, HostFileStore } from './host-store.js';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EIO } from '@drvs/drvmm-core';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import { HostFileStore } from './host-store.js';
 import { VfsServer } from './main.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { crc32c } from '@drvs/drvmm-core';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FILE_DIRECTORY, FILE_REGULAR } from '../../abi/vfs-calls.js';
 import { InodeTree, ROOT } from './inode-tree.js';
 import { Journal } from './journal.js';

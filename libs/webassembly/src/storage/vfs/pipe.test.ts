@@ -1,6 +1,6 @@
 import { EAGAIN, ENFILE, type Endpoint, EPIPE } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   MAX_ALL_PIPES_BYTES,
   MAX_OPEN_FILES,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ENOSPC, OK } from '../../abi/statuses.js';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import type { ProcessFiles } from './filedes.js';
@@ -197,7 +197,7 @@ describe('files when the power fails', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 3, maxLength: 12 }),
-        fc.infiniteStream(fc.boolean()),
+        fc.iterator(fc.boolean()),
         async (steps, kept) => {
           const ways = [
             (what: string) => what === 'name',

@@ -1,6 +1,6 @@
 import { type Endpoint, Message, VFS } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MAX_OPEN_FILES, MAX_RAM_BYTES } from '../../abi/file-limits.js';
 import {
   EBADCALL,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WASI } from 'node:wasi';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RIGHT, RIGHTS_DIRECTORY, RIGHTS_FILE } from '../../abi/vfs-calls.js';
 import { VfsServer } from '../../storage/vfs/main.js';
 import { MemoryStore } from '../../storage/vfs/store.js';

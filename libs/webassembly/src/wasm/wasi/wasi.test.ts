@@ -1,7 +1,7 @@
 import { EFAULT, OK } from '@drvs/drvmm-core';
 import { SIGPIPE } from '@drvs/dvos/processes';
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RIGHT, RIGHTS_DIRECTORY, RIGHTS_FILE } from '../../abi/vfs-calls.js';
 import { VfsServer } from '../../storage/vfs/main.js';
 import { MemoryStore } from '../../storage/vfs/store.js';

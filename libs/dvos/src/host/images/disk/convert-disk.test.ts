@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describeAsRoot, describeWith } from '../../../../../../test/support/requirements.js';
 import { program } from '../../programs.js';
 import { convertDisk } from './convert-disk.js';

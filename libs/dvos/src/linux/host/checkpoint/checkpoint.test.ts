@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CheckpointStore } from './checkpoint-store.js';
 import { withoutSharedSizes } from './shared-files.js';
 import { packState, unpackState } from './state-archive.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { withStandIns } from './process-tree.js';
 
 const LOGIN = 2;

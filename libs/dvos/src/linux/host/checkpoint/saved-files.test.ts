@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { externalPeers } from '../../../host/network/external-peers.js';
 import { entriesOf, integerIn, messagesIn } from './criu-tables.js';
 import { differenceOf } from './file-identity.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { recordUse, samplesOf } from './job-profile.js';
 import { suggestRequest } from './suggest-request.js';
 

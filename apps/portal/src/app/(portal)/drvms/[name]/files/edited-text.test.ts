@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { editedText } from './edited-text';
 
 it('gives new lines the line ends and the byte order mark of the file', () => {
