@@ -1,6 +1,6 @@
 # One image for the API, the portal and the agent; its command chooses which runs (docs/operating/compose.md).
 # The base images must have the layout of the official ones, which are based on Debian.
-ARG NODE_IMAGE=node:24-bookworm-slim
+ARG NODE_IMAGE=node:26-bookworm-slim
 ARG POSTGRES_IMAGE=postgres:18
 ARG MICROMAMBA_IMAGE=mambaorg/micromamba:2
 

@@ -8,7 +8,7 @@ services:
     build:
       context: .
       args:
-        NODE_IMAGE: ${DRVS_NODE_IMAGE:-node:24-bookworm-slim}
+        NODE_IMAGE: ${DRVS_NODE_IMAGE:-node:26-bookworm-slim}
         POSTGRES_IMAGE: ${DRVS_POSTGRES_IMAGE:-postgres:18}
         DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
     image: ${DRVS_IMAGE:-drvs}

@@ -1,4 +1,4 @@
-// Brings node_modules to what package-lock.json says. Runs on the machine's own Node (>= 20), before anything is installed.
+// Brings node_modules to what package-lock.json says. It runs before any package is installed.
 // One install at a time: a lock file names the process that installs; others wait for it. An install that was interrupted
 // leaves no stamp behind, so the next command repairs it.
 import { spawn } from 'node:child_process';

@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: 90
     # The tests run as root on Debian 12, and create cgroups, namespaces and mounts.
     container: &debian
-      image: node:24-bookworm
+      image: node:26-bookworm
       # --init reaps orphans. Checkpoints of moving tasks are kept in /dev/shm.
       options: --privileged --cgroupns=host --init --shm-size=4g
       # Tests mount overlays below /tmp, which the container's own overlay cannot hold.

@@ -9,10 +9,10 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { standaloneNode } from '../find-node.mjs';
 import { packagesWith } from './deb-contents.mjs';
 import { PACKAGED_PROGRAMS, packPrograms } from './programs.mjs';
 import { manifestOf, stage } from './runtime.mjs';
+import { standaloneNode } from './standalone-node.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const MAINTAINER = `${process.env.DEBFULLNAME || 'The DRVS authors'} <${process.env.DEBEMAIL || 'drvs@example.org'}>`;

@@ -1,5 +1,5 @@
 // The root package's `prepare` script. npm runs it for `npm pack`, for an installation from a git URL, and also after a plain
-// `npm ci` or `npm install`, which must not start a build. Runs under Node.js 20, possibly before any package is installed.
+// `npm ci` or `npm install`, which must not start a build. It may run before any package is installed.
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -44,7 +44,7 @@ function unlinkTemporaryClone() {
 }
 
 async function build() {
-  // `./drvs` installs the packages and Node.js 24 if they are missing.
+  // `./drvs` installs the packages if they are missing.
   if (!run(join(root, 'drvs'), '--version') || !run('node', 'scripts/build.mjs', '--all')) process.exit(1);
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   await stage('all', join(root, 'dist'));
@@ -59,7 +59,4 @@ if (isRoot(env.npm_package_resolved)) {
 } else if (env.npm_config_global === 'true' || !isRoot(env.npm_config_local_prefix)) {
   // The folder is linked into another place, as by `npm install --global .`
   await build();
-} else {
-  // npm scripts find Node.js 24 here. If there is none, `./drvs` says so when it is needed.
-  run(process.execPath, 'scripts/find-node.mjs', '--link', 'node_modules/.bin/node');
 }

@@ -1,7 +1,7 @@
 // Copies from a built checkout only what runs. The npm and Debian packages and the container image are made from it.
 //
 // Files keep their paths, so programs find each other as they do in a checkout. The parts share no file and write to none,
-// so they can be installed into one folder or several, read-only. Node.js is not included (scripts/find-node.mjs).
+// so they can be installed into one folder or several, read-only. Node.js is not included.
 import { existsSync } from 'node:fs';
 import { chmod, copyFile, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -37,7 +37,7 @@ const PARTS = {
     packageFiles: ['package.json', 'LICENSE', 'swagger-ui.css', 'swagger-ui-bundle.js'].map(
       (name) => `swagger-ui-dist/${name}`,
     ),
-    files: ['prisma/migrations', STANDALONE, CLI_PACKAGE, 'scripts/find-node.mjs'],
+    files: ['prisma/migrations', STANDALONE, CLI_PACKAGE],
   },
 };
 

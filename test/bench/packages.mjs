@@ -1,5 +1,5 @@
 // The npm package against a clone: the time to a healthy stack, the installed size, and the start of the command line.
-// Each contender is a new ordinary user with empty caches, so each also fetches Node.js 24 and PostgreSQL.
+// Each contender is a new ordinary user with empty caches, so each also fetches PostgreSQL.
 //
 //   --no-clone    leaves out the clone, which takes minutes
 import { execFileSync } from 'node:child_process';
@@ -67,17 +67,12 @@ async function compareStart(user, drvs) {
   const [{ pid }] = JSON.parse(await user.run([drvs, 'ps', 'aula', '--json']));
   await user.run([drvs, 'run', '--detach', 'aula', '/bin/sleep', '3600']);
   await user.run([drvs, 'kill', 'aula', String(pid)]);
-  const findNode = join(user.home, 'lib/node_modules/drvs/dist/scripts/find-node.mjs');
-  const nodes = [await user.run(['node', '-p', 'process.execPath']), await user.run(['node', findNode])];
-  for (const node of new Set(nodes.map((path) => path.trim()))) {
-    const [ours, peers] = [[], []];
-    for (let round = 0; round < ROUNDS; round++) {
-      ours.push(await millisecondsOf(() => user.run([node, drvs, 'ps', 'aula'])));
-      peers.push(await millisecondsOf(() => user.run([node, script, url, token])));
-    }
-    const name = `\`drvs ps\` under Node ${Number.parseInt(await user.run([node, '-p', 'process.versions.node']), 10)}`;
-    report.add({ name, unit: 'ms', ours, peer: 'a bare script', peers, wanted: { most: 3 } });
+  const [ours, peers] = [[], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    ours.push(await millisecondsOf(() => user.run(['node', drvs, 'ps', 'aula'])));
+    peers.push(await millisecondsOf(() => user.run(['node', script, url, token])));
   }
+  report.add({ name: '`drvs ps`', unit: 'ms', ours, peer: 'a bare script', peers, wanted: { most: 3 } });
 }
 
 const fromTarball = await timeToHealthy(
@@ -93,7 +88,7 @@ const fromTarball = await timeToHealthy(
     const own = await user.megabytesIn(join(user.home, 'lib'));
     const fetched = await user.megabytesIn(join(user.home, '.local/share/drvs/programs'));
     report.add({ name: 'installed size', unit: 'MB', ours: [own], wanted: { most: 400 } });
-    report.add({ name: 'Node.js, PostgreSQL and restic, fetched by `up`', unit: 'MB', ours: [fetched] });
+    report.add({ name: 'PostgreSQL and restic, fetched by `up`', unit: 'MB', ours: [fetched] });
     await compareStart(user, drvs);
   },
 );

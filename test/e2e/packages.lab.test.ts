@@ -166,7 +166,7 @@ describe('the tarball, installed in a read-only folder', () => {
     await alone.run(`login ${started.url} --user ${started.user} --password-stdin`, started.password);
     expect(await alone.run('run -i aula /bin/cat', 'by HTTP\n')).toBe('by HTTP\n');
     expect(await alone.run('console aula /bin/echo by WebSocket')).toBe('by WebSocket\n');
-    // Loaded on demand, and uses what Node.js 20 lacks.
+    // This command is loaded on demand.
     const exported = await alone.run('export');
     expect(exported).toContain('aula');
 

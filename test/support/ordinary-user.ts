@@ -12,8 +12,7 @@ const execute = promisify(execFile);
 /** PostgreSQL needs a user that /etc/passwd names. */
 const NOBODY = 65_534;
 const NPM_SETTINGS = ['registry', 'cafile', 'proxy', 'https-proxy', 'noproxy'];
-const NETWORK_VARIABLES =
-  /^(SSL_CERT_|NODE_EXTRA_CA_CERTS$|CURL_CA_BUNDLE$|DRVS_NODE_(SOURCES|MIRROR)$)|_proxy$/i;
+const NETWORK_VARIABLES = /^(SSL_CERT_|NODE_EXTRA_CA_CERTS$|CURL_CA_BUNDLE$)|_proxy$/i;
 
 interface RunOptions {
   cwd?: string;

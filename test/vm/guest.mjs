@@ -12,8 +12,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { standaloneNode } from '../../scripts/find-node.mjs';
 import { buildPackages } from '../../scripts/package/deb.mjs';
+import { standaloneNode } from '../../scripts/package/standalone-node.mjs';
 
 process.chdir(join(import.meta.dirname, '../..'));
 const DEFAULT_SYSTEM = '.cache/vm/root';

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import './polyfills.js';
+import './node-version.js';
 import { preventExitDeadlock } from '@drvs/drvmm-core/host';
 import { execute } from './execute.js';
 import { Shell } from './shell.js';

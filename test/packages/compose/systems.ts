@@ -7,7 +7,7 @@ import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { commandOf, debianMirror } from '../../../libs/drvmm-core/src/host/packages.js';
-import { standaloneNode } from '../../../scripts/find-node.mjs';
+import { standaloneNode } from '../../../scripts/package/standalone-node.mjs';
 
 export const CACHE = join(import.meta.dirname, '../../../.cache/compose');
 const AUTHORITIES = '/etc/site-authorities.crt';

@@ -8,7 +8,7 @@ import type { Shell } from '../shell.js';
 import { type DataFolder, readStack } from './data-folder.js';
 import { type Part, partsOf } from './parts.js';
 import { preparePostgres } from './postgres.js';
-import { programs, serverNode } from './repository.js';
+import { programs } from './repository.js';
 import { isSupervised, readRunFile } from './run-file.js';
 
 const POLL_MS = 100;
@@ -21,7 +21,7 @@ export interface ApiCommand {
 
 /** Runs a maintenance command of the API's program in the API's environment. @returns the JSON that it prints */
 export async function runWith<T>(root: string, env: NodeJS.ProcessEnv, { args }: ApiCommand): Promise<T> {
-  const child = spawn(serverNode(root), [programs(root).api, ...args], {
+  const child = spawn(process.execPath, [programs(root).api, ...args], {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   });

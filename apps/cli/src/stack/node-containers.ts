@@ -28,7 +28,6 @@ export function longestGuestStopMs(...agentFolders: string[]): number {
   return Math.max(0, ...specs.map((spec) => guestStopMs(spec?.vm)));
 }
 
-/** The packaged command line also runs on Node 20, which has no `globSync`. */
 function drvmFoldersOf(agentFolder: string): string[] {
   // The agent has had no DRVM, or its folder is damaged.
   return valueOr(

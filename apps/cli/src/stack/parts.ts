@@ -22,7 +22,7 @@ import {
   serverArguments,
 } from './postgres.js';
 import type { ProcessIdentity } from './process-identity.js';
-import { programs, serverNode } from './repository.js';
+import { programs } from './repository.js';
 import { keepsContainers } from './suspension.js';
 
 interface Launch {
@@ -142,10 +142,10 @@ function postgresPart(settings: StackSettings, database: { folder: string; port:
 }
 
 /**
- * Otherwise Node 24 marks the whole heap after every 64 MiB of new buffers, which costs more than the backup or the copy
- * that they carry. Other versions may not know the flag. The packages set it too.
+ * Otherwise Node.js 26 marks the whole heap after every 64 MiB of new buffers, which costs more than the backup or the copy
+ * that they carry. Later versions may not know the flag. The packages set it too.
  */
-const API_FLAGS = process.versions.node.startsWith('24.')
+const API_FLAGS = process.versions.node.startsWith('26.')
   ? ['--external-memory-accounted-in-global-limit']
   : [];
 
@@ -168,7 +168,7 @@ function apiPart(settings: StackSettings): Part {
           ? await databaseUrl(folder.databasePasswordFile, stack.database.port)
           : settings.env.DATABASE_URL;
       return {
-        command: serverNode(root),
+        command: process.execPath,
         args: [...API_FLAGS, programs(root).api],
         env: environment(settings, {
           DATABASE_URL: url,
@@ -219,7 +219,7 @@ function gatewayPart(settings: StackSettings, port: number): Part {
     stopSignal: 'SIGTERM',
     stopGraceMs: 5_000,
     launch: async () => ({
-      command: serverNode(root),
+      command: process.execPath,
       args: [...GATEWAY_FLAGS, programs(root).gateway],
       env: environment(settings, {
         ...GATEWAY_MALLOC,
@@ -243,7 +243,7 @@ function portalPart(settings: StackSettings, port: number): Part {
     stopGraceMs: 5_000,
     async launch() {
       return {
-        command: serverNode(settings.root),
+        command: process.execPath,
         args: [programs(settings.root).portal],
         env: environment(settings, {
           PORT: String(port),
@@ -306,7 +306,7 @@ function agentPart(
       launchedAtMs = Date.now();
       const isEnrolled = existsSync(join(data, 'credential.json'));
       return {
-        command: serverNode(root),
+        command: process.execPath,
         args: [programs(root).agent, 'run'],
         env: env(isEnrolled ? undefined : await enrolmentToken(settings)),
       };
@@ -317,7 +317,7 @@ function agentPart(
     // An agent that was killed, or asked to end before it listened, leaves its containers running.
     afterStop: () =>
       startedDrvmFolders(data).length > 0 && !keepsContainers(data)
-        ? { command: serverNode(root), args: [programs(root).agent, 'stop-containers'], env: env() }
+        ? { command: process.execPath, args: [programs(root).agent, 'stop-containers'], env: env() }
         : null,
   };
 }

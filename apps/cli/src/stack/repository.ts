@@ -1,19 +1,15 @@
 /** Where the servers' programs are. A checkout and an installed package have the same layout (scripts/package/runtime.mjs). */
-import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Failure } from '../failure.js';
 
-const SERVER_NODE_MAJOR = 24;
-
 /** This file is <root>/apps/cli/{src,dist}/stack/repository. */
 const here = join(dirname(fileURLToPath(import.meta.url)), '../../../..');
 
 export const programs = (root: string) => ({
   build: join(root, 'scripts/build.mjs'),
-  findNode: join(root, 'scripts/find-node.mjs'),
   api: join(root, 'apps/api/dist/main.js'),
   gateway: join(root, 'apps/api/dist/gateway.js'),
   restore: join(root, 'apps/api/dist/restore.js'),
@@ -51,25 +47,6 @@ export function defaultData(root: string, env = process.env): string {
   // The XDG specification says to ignore a relative path.
   const { XDG_DATA_HOME: data = '' } = env;
   return join(isAbsolute(data) ? data : join(env.HOME || homedir(), '.local/share'), 'drvs/stack');
-}
-
-let foundNode: string | undefined;
-
-/** The Node.js that runs the servers, fetched if this one is too old for them. @throws Failure NodeMissing */
-export function serverNode(root: string): string {
-  if (Number.parseInt(process.versions.node, 10) >= SERVER_NODE_MAJOR) return process.execPath;
-  try {
-    foundNode ??= execFileSync(process.execPath, [programs(root).findNode], {
-      encoding: 'utf8',
-      stdio: ['ignore', 'pipe', 'inherit'],
-    }).trim();
-    return foundNode;
-  } catch (cause) {
-    throw new Failure('NodeMissing', `the servers need Node.js ${SERVER_NODE_MAJOR}, and none was found`, {
-      hint: `See the lines above. Install Node.js ${SERVER_NODE_MAJOR} and run this again.`,
-      cause,
-    });
-  }
 }
 
 export function assertLinux(): void {

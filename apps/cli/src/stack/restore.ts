@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { Failure, type FailureBody } from '../failure.js';
 import { openLog } from './log-file.js';
 import { type Part, partsOf, type StackSettings, setAdminToken } from './parts.js';
-import { programs, serverNode } from './repository.js';
+import { programs } from './repository.js';
 
 const READY_POLL_MS = 100;
 const CREDENTIALS = [
@@ -41,7 +41,7 @@ export async function restoreControlPlane(
     location,
     ...(backup === undefined ? [] : [`--backup=${backup}`]),
   ];
-  const { stdout } = await promisify(execFile)(serverNode(settings.root), args, { env }).catch(
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env }).catch(
     (error: Error & { stderr?: string }) => {
       const line = error.stderr?.split('\n').findLast((each) => each.startsWith('{"code"'));
       const { code, message, hint }: FailureBody = line

@@ -36,7 +36,7 @@ import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './p
 import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
 import { clusterFolder, findPostmaster, initialise, isInitialised, preparePostgres } from './postgres.js';
 import { endProcess, isAlive, type ProcessIdentity } from './process-identity.js';
-import { assertInstalled, assertLinux, DRVS, isCheckout, programs, serverNode } from './repository.js';
+import { assertInstalled, assertLinux, DRVS, isCheckout, programs } from './repository.js';
 import { restoreControlPlane } from './restore.js';
 import { isSupervised, liveProcessOf, type RunFile, readRunFile } from './run-file.js';
 import { MAX_NODES, shareOf } from './shares.js';
@@ -123,8 +123,6 @@ async function upLocked(
   await assertPortFree(port, found, run);
   const planned = found ?? (await newStack(folder, options, port, Boolean(shell.env.DATABASE_URL)));
   const exposure = changedExposure(planned.exposure, options);
-
-  serverNode(root);
 
   // From here on something is changed.
   await makeFolders(folder);
@@ -367,7 +365,7 @@ const isChanged = (before: Exposure | undefined, after: Exposure | undefined): b
 
 async function build(shell: Shell, root: string, options: UpOptions): Promise<void> {
   const args = [programs(root).build, '--all', ...(options.portal ? [] : ['--no-portal'])];
-  const child = spawn(serverNode(root), args, { stdio: ['ignore', 2, 2] });
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 2, 2] });
   using _ = shell.interrupts.take((signal) => {
     child.kill(signal);
     shell.exit(EXIT_INTERRUPTED);
@@ -393,7 +391,7 @@ async function startSupervisor(
   const log = openLog(folder.logOf('supervisor'));
   try {
     const child = spawn(
-      serverNode(root),
+      process.execPath,
       [programs(root).supervisor, root, folder.root, ...(options.portal ? [] : ['--no-portal'])],
       {
         cwd: '/',

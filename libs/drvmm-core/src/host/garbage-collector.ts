@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Otherwise Node 24 marks the whole heap after every 64 MiB of new buffers. Other versions may not know the flag. */
+/** Otherwise Node.js 26 marks the whole heap after every 64 MiB of new buffers. Later versions may not know the flag. */
 export function tuneGcForTransfers(): void {
-  if (process.versions.node.startsWith('24.'))
+  if (process.versions.node.startsWith('26.'))
     setFlagsFromString('--external-memory-accounted-in-global-limit');
 }
 

@@ -142,7 +142,7 @@ class World {
   }
 
   settle(): void {
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       isDone = true;
       for (let from = 0; from < CONTAINERS; from++)
         for (let to = 0; to < CONTAINERS; to++)

@@ -23,7 +23,7 @@ describe('an output log', () => {
 
   async function readAll(log, from = 0) {
     const pieces = [];
-    for (let next = from; ; ) {
+    for (let next = from; ;) {
       const more = await log.read(next);
       if (more.length === 0) return pieces;
       pieces.push(...more);

@@ -9,10 +9,8 @@ import { Report } from '../../../../test/bench/support/report.mjs';
 const root = resolve(fileURLToPath(import.meta.url), '../../../../..');
 const load = (path) => import(pathToFileURL(join(root, path)).href);
 const { buildGuests } = await load('scripts/build-guests.mjs');
-const { heedBranchHints, instrument } = await load('libs/webassembly/dist/loader/index.js');
+const { instrument } = await load('libs/webassembly/dist/loader/index.js');
 const { Miniature } = await load('libs/webassembly/dist/loader/miniature-kernel.js');
-
-heedBranchHints();
 
 const KERNELS = [
   'mandelbrot',

@@ -54,7 +54,6 @@ import {
   signalNamed,
 } from '@drvs/dvos/processes';
 import { z } from 'zod';
-import { heedBranchHints } from '../loader/engine.js';
 import { ColdStart, type ColdStartHost } from '../storage/durability/cold-start.js';
 import { PrimaryRecord } from '../storage/durability/primary-record.js';
 import { Scrubber } from '../storage/durability/scrubber.js';
@@ -143,7 +142,6 @@ export class BatchContainer implements DvosContainer {
       home: spec.home,
       network: { send: (peer, frame) => void transport.sendIpc(peer, frame) },
     });
-    heedBranchHints();
     const nodeName = () => this.#nameOf(spec.index);
     const count = () => this.#spec.peers.length;
     this.#runner = new JobRunner(

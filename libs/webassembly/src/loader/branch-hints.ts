@@ -2,8 +2,7 @@ import { BinaryReader, BinaryWriter } from './binary.js';
 
 /**
  * The custom section of the branch hinting proposal, which goes before the code: tells the engine which branches are
- * seldom taken, so that it keeps what safe points and unwinding need out of the way of the hot code. An engine that
- * does not know it passes over it (V8 of Node 24 takes it with --experimental-wasm-branch-hinting).
+ * seldom taken, so that it keeps what safe points and unwinding need out of the way of the hot code.
  */
 const SECTION = 'metadata.code.branch_hint';
 const UNLIKELY = 0;

@@ -109,7 +109,7 @@ test.each([
   const [estimate] = estimateCompileCost(module, 0).expensive;
   const measure = (tier: string) => {
     const trace = inNode(['--no-wasm-lazy-compilation', tier], 'new WebAssembly.Module(bytes);', module);
-    return Number(/#3 using \w+, took \d+ ms and (\d+)/.exec(trace)![1]);
+    return Number(/#3 using \w+, took \d+ μs and (\d+)/.exec(trace)![1]);
   };
   expect(measure('--liftoff')).toBeLessThan(1.25 * estimate!.baselineBytes);
   expect(measure('--no-liftoff')).toBeLessThan(1.25 * estimate!.optimizerBytes);

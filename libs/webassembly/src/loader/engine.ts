@@ -1,24 +1,15 @@
 import { setFlagsFromString } from 'node:v8';
 import { BinaryReader, BinaryWriter } from './binary.js';
+import { parseModule } from './module.js';
 import { Section } from './sections.js';
-
-/**
- * Makes V8 heed the branch hints that the loader writes, which halves what safe points cost in branchy programs.
- * Call it once, before the first module is compiled; V8 of Node 24 knows the hints but ignores them by default.
- * They change which code is laid out where and never what it computes.
- */
-export function heedBranchHints(): void {
-  setFlagsFromString('--experimental-wasm-branch-hinting');
-}
 
 /** One function of a module is optimized at a time, so that the optimizer's memory is that of the largest. */
 export function limitCompilerThreads(): void {
   setFlagsFromString('--wasm-num-compilation-tasks=1');
 }
 
-/** Values of V8's `compilationHints` section, which has a byte for each function. */
-const LAZY = 1;
-const EAGER = 2;
+/** The custom section of the compilation hints proposal. V8 compiles each function that it names along with the module. */
+const PRIORITIES = 'metadata.code.compilation_priority';
 const NO_FUNCTION = 2 ** 31 - 1;
 
 /**
@@ -33,13 +24,11 @@ export function compileRestricted(bytes: Uint8Array, baselineOnly: readonly numb
   const hinted = withEagerFunctions(bytes, baselineOnly);
   // Flushed code would be compiled again without the filter.
   setFlagsFromString('--experimental-wasm-compilation-hints --no-flush-liftoff-code');
-  setFlagsFromString(
-    `--no-wasm-lazy-compilation --wasm-lazy-validation --wasm-tier-up-filter=${NO_FUNCTION}`,
-  );
+  setFlagsFromString(`--wasm-lazy-validation --wasm-tier-up-filter=${NO_FUNCTION}`);
   try {
     return new WebAssembly.Module(hinted);
   } finally {
-    setFlagsFromString('--wasm-lazy-compilation --no-wasm-lazy-validation --wasm-tier-up-filter=-1');
+    setFlagsFromString('--no-wasm-lazy-validation --wasm-tier-up-filter=-1');
   }
 }
 
@@ -47,10 +36,15 @@ function withEagerFunctions(bytes: Uint8Array, eager: readonly number[]): Uint8A
   const reader = new BinaryReader(bytes, 8);
   while (reader.u8() !== Section.code) reader.skip(reader.u32());
   const codeAt = reader.at - 1;
-  reader.u32();
-  const hints = new Uint8Array(reader.u32()).fill(LAZY);
-  for (const index of eager) hints[index] = EAGER;
-  const content = new BinaryWriter().name('compilationHints').u32(hints.length).raw(hints);
+  const first = parseModule(bytes).importedFunctions.length;
+  const content = new BinaryWriter().name(PRIORITIES).u32(eager.length);
+  // The offset 0 means the whole function. A hint of one byte is a priority, and asks for no optimization.
+  for (const index of eager.toSorted((a, b) => a - b))
+    content
+      .u32(first + index)
+      .u32(0)
+      .u32(1)
+      .u8(0);
   const section = new BinaryWriter().u8(Section.custom).sized(content).result();
   return Buffer.concat([bytes.subarray(0, codeAt), section, bytes.subarray(codeAt)]);
 }

@@ -2,7 +2,6 @@
  * The loader: makes of any WASI program a module whose processes are portable images.
  */
 
-export { heedBranchHints } from './engine.js';
 export {
   DRVS_MODULE,
   FUEL,

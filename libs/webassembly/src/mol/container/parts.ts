@@ -5,7 +5,6 @@ import { type ContainerOptions, guestMemoryBytes, redirectTo } from '@drvs/dvos/
 import { endingOfSignal, SIGKILL } from '@drvs/dvos/processes';
 import { ROOT_UID } from '../../abi/credentials.js';
 import type { Server, ServerPort } from '../../abi/server.js';
-import { heedBranchHints } from '../../loader/engine.js';
 import { ColdStart, type ColdStartHost } from '../../storage/durability/cold-start.js';
 import { PrimaryRecord } from '../../storage/durability/primary-record.js';
 import { Scrubber } from '../../storage/durability/scrubber.js';
@@ -147,7 +146,6 @@ export class ContainerParts {
       rouse: (endpoint) => this.kernel.rouse(endpoint),
     });
     const container = this;
-    heedBranchHints();
     this.caching = new FileCaching({
       index: spec.index,
       isPrimary: () => this.seat !== null,

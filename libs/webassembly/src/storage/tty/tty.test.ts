@@ -34,7 +34,7 @@ const STDERR = 1;
 /** All of a process's output from an offset, by readings of `max`. */
 function readAll(control: TtyControl, pid: number, from: number, max: number): OutputPiece[] {
   const pieces: OutputPiece[] = [];
-  for (let offset = from; ; ) {
+  for (let offset = from; ;) {
     const next = control.read(pid, offset, max);
     if (next.length === 0) return pieces;
     for (const piece of next) {

@@ -197,7 +197,7 @@ describe('files when the power fails', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 3, maxLength: 12 }),
-        fc.iterator(fc.boolean()),
+        fc.iterator(fc.boolean(), { minLength: Number.POSITIVE_INFINITY }),
         async (steps, kept) => {
           const ways = [
             (what: string) => what === 'name',

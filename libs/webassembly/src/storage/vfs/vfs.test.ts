@@ -426,7 +426,7 @@ describe('a listing', () => {
     const { data } = send(ONE, message);
     const names: string[] = [];
     let next = cookie;
-    for (let at = 0; at + 24 <= data.length; ) {
+    for (let at = 0; at + 24 <= data.length;) {
       const end = at + 24 + data.readUInt32LE(at + 16);
       if (end > data.length) break;
       names.push(data.toString('utf8', at + 24, end));
@@ -584,7 +584,7 @@ describe('VFS goes on in another container', () => {
       const { data } = send(ONE, request, '');
       const names: string[] = [];
       let next = cookie;
-      for (let at = 0; at + 24 <= data.length; ) {
+      for (let at = 0; at + 24 <= data.length;) {
         const length = data.readUInt32LE(at + 16);
         if (at + 24 + length > data.length) break;
         names.push(data.toString('utf8', at + 24, at + 24 + length));

@@ -236,24 +236,9 @@ export const packPart = (part: Uint8Array): Uint8Array => zstdCompressSync(part,
 /** One buffer for all of a part: gathered in smaller ones, it would be made twice. */
 const UNPACKING = { chunkSize: LARGEST_PART_BYTES, maxOutputLength: LARGEST_PART_BYTES };
 
-/** Whether a Zstandard frame reaches the end of its last block (RFC 8878, 3.1.1). Node 24.16 accepts one that does not. */
-function isWholeFrame(frame: Uint8Array): boolean {
-  const flags = frame[4] ?? 0;
-  const isSingleSegment = (flags >> 5) & 1;
-  let at = 6 - isSingleSegment + [0, 1, 2, 4][flags & 3]! + [isSingleSegment, 2, 4, 8][flags >> 6]!;
-  while (at + 3 <= frame.length) {
-    const header = frame[at]! | (frame[at + 1]! << 8) | (frame[at + 2]! << 16);
-    const isRun = ((header >> 1) & 3) === 1;
-    at += 3 + (isRun ? 1 : header >> 3);
-    if (header & 1) return at <= frame.length;
-  }
-  return false;
-}
-
 /** @throws DrvsError when it is not a packed part. */
 export function unpackPart(packed: Uint8Array): Uint8Array {
   try {
-    if (!isWholeFrame(packed)) throw new Error('it is truncated');
     return zstdDecompressSync(packed, UNPACKING);
   } catch (error) {
     throw damaged(`a part that cannot be unpacked (${(error as Error).message})`);

@@ -207,7 +207,7 @@ function perform(machine: Machine, step: Step): unknown {
         const status = machine.call('fd_readdir', fd, DATA, 64, cookie, OUT);
         if (status !== 0) return status;
         const used = memory().readUInt32LE(OUT);
-        for (let at = DATA; at + 24 <= DATA + used; ) {
+        for (let at = DATA; at + 24 <= DATA + used;) {
           const next = at + 24 + memory().readUInt32LE(at + 16);
           if (next > DATA + used) break;
           names.push(`${memory().toString('utf8', at + 24, next)}:${memory()[at + 20]}`);

@@ -311,7 +311,7 @@ describe('transfers larger than a message carries', () => {
     const used = one.view().getUint32(OUT, true);
     expect(used).toBeLessThan(room);
     const names: string[] = [];
-    for (let at = buffer; at < buffer + used; ) {
+    for (let at = buffer; at < buffer + used;) {
       const end = at + 24 + one.view().getUint32(at + 16, true);
       names.push(Buffer.from(one.bytes().subarray(at + 24, end)).toString());
       at = end;
