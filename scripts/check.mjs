@@ -12,7 +12,7 @@ const tsc = join(root, 'node_modules/typescript-native/bin/tsc');
 const checks = {
   types: [process.execPath, tsc, '-p', 'tsconfig.json'],
   'types of the portal': [process.execPath, tsc, '-p', 'apps/portal/tsconfig.json', '--noEmit'],
-  'lint and format': [bin('biome'), 'ci', '--diagnostic-level=error', '.'],
+  'lint and format': [bin('biome'), 'ci', '--colors=off', '--diagnostic-level=error', '.'],
   'import directions': [bin('depcruise'), '--config', '.dependency-cruiser.mjs', 'apps', 'libs', 'test'],
   // Without the paths of this tsconfig, a test's import of a library resolves to its dist/, and counts as no use.
   'dead code': [bin('knip'), '--no-progress', '--tsConfig', 'tsconfig.json'],

@@ -72,7 +72,7 @@ const refusal = async (request) => {
 
 async function ended(request) {
   const accepted = (await request).expect(202);
-  for (const { id } = accepted.operation ?? accepted; ; ) {
+  for (const { id } = accepted.operation ?? accepted; ;) {
     const operation = (await admin.get(`/operations/${id}/wait`)).expect(200);
     if (!['queued', 'running'].includes(operation.state)) return operation;
   }

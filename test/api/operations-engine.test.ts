@@ -337,7 +337,7 @@ describe('in one process', () => {
       };
       held.release();
       const lines = [...first.items];
-      for (let page = first; !page.ended; ) {
+      for (let page = first; !page.ended;) {
         page = await logs(operation.id, `?waitSeconds=5&limit=3&cursor=${page.nextCursor}`);
         lines.push(...page.items);
       }

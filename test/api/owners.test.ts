@@ -903,7 +903,7 @@ describe('an owner', () => {
 
   test('pages through open, own and shared DRVMs in one order', async () => {
     const paged = [];
-    for (let cursor = ''; cursor !== null; ) {
+    for (let cursor = ''; cursor !== null;) {
       const page = (await as.reader.get(`/drvms?limit=2&cursor=${cursor}`)).expect(200);
       paged.push(...page.items.map(({ name }) => name));
       cursor = page.nextCursor;

@@ -27,7 +27,7 @@ async function local(report) {
   const message = new Message();
   const answer = async (request) => request;
   const server = (function* () {
-    for (let request; ; ) request = yield request;
+    for (let request; ;) request = yield request;
   })();
   const runs = {
     ours() {
@@ -41,7 +41,7 @@ async function local(report) {
       const caller = (function* () {
         for (let i = 0; i < LOCAL_CALLS; i++) yield message;
       })();
-      for (let step = caller.next(); !step.done; ) step = caller.next(server.next(step.value).value);
+      for (let step = caller.next(); !step.done;) step = caller.next(server.next(step.value).value);
     },
   };
   const rates = Object.fromEntries(Object.keys(runs).map((name) => [name, []]));

@@ -20,7 +20,7 @@ async function simulate(nodes) {
   const timing = { ...DEFAULT_SWIM_TIMING, retransmitFactor: 0 };
   const membership = new MembershipSimulation(world, timing);
   const run = (ms) => {
-    for (const endMs = world.nowMs + ms; world.nowMs < endMs; ) world.advance();
+    for (const endMs = world.nowMs + ms; world.nowMs < endMs;) world.advance();
   };
   run(100);
   for (const host of membership.hosts) host.step({ kind: 'join', addresses: ['n0'] });

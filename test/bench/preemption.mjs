@@ -130,7 +130,7 @@ function simulate(arrivals, mode) {
       queue.isRecalling = queue.waiting.length > 0;
     }
     if (mode === 'saves' || mode === 'kills')
-      for (let isOpen = true; isOpen; )
+      for (let isOpen = true; isOpen;)
         isOpen = queues
           .filter(({ waiting }) => waiting.length > 0)
           .map((queue) => borrow(queue, queues))

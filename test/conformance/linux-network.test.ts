@@ -104,7 +104,7 @@ const echoes = (task, bytes = 100) =>
   task.run(async ({ socket, once }, bytes) => {
     const sent = require('node:crypto').randomBytes(bytes);
     socket.write(sent);
-    for (let offset = 0; offset < bytes; ) {
+    for (let offset = 0; offset < bytes;) {
       if (socket.errored) throw socket.errored;
       const chunk = socket.read();
       if (chunk === null) await once(socket, 'readable');
@@ -251,7 +251,7 @@ describeAsRoot('the private network of a linux DRVM', () => {
     await connect(task, taskAddress(0), 81);
     // Until the kernel takes no more: the rest of these bytes waits in the sender's socket.
     const sent = await task.run(({ socket }) => {
-      for (let bytes = 0; ; ) {
+      for (let bytes = 0; ;) {
         try {
           bytes += require('node:fs').writeSync(socket._handle.fd, Buffer.alloc(65_536));
         } catch (error) {

@@ -220,7 +220,7 @@ describe('three departments on six nodes', () => {
 
   it('has told of all that in events', async () => {
     const kinds = new Set<string>();
-    for (let cursor: string | null = ''; cursor !== null; ) {
+    for (let cursor: string | null = ''; cursor !== null;) {
       const { body }: { body: Page<EventView> } = await stack.rest(
         'GET',
         `events?limit=500${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`,

@@ -97,7 +97,7 @@ async function workShift(actions: Iterator<string>) {
 }
 
 function* drawFrom(actions, durationMs) {
-  for (const endMs = Date.now() + durationMs; Date.now() < endMs; ) yield random.pick(Object.keys(actions));
+  for (const endMs = Date.now() + durationMs; Date.now() < endMs;) yield random.pick(Object.keys(actions));
 }
 
 describeAsRoot('A full, busy site', () => {

@@ -15,7 +15,7 @@ export async function until<T>(
   look: () => Promise<T | undefined | null | false> | T | undefined | null | false,
   withinMs = 60_000,
 ): Promise<T> {
-  for (const beganMs = Date.now(); ; ) {
+  for (const beganMs = Date.now(); ;) {
     const seen = await look();
     if (seen) return seen;
     if (Date.now() > beganMs + withinMs) throw new Error(`not seen in time: ${what}`);

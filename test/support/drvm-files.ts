@@ -32,7 +32,7 @@ export async function describeFiles(stack: Stack, drvm: string, directory = '/ho
 export async function operate(stack: Stack, method: string, path: string, body?: unknown, token?: string) {
   const { status, body: accepted } = await stack.rest(method, path, body, token);
   if (status !== 202) throw new Error(`${method} ${path} answered ${status}: ${JSON.stringify(accepted)}`);
-  for (const { id } = accepted.operation ?? accepted; ; ) {
+  for (const { id } = accepted.operation ?? accepted; ;) {
     const { body: operation } = await stack.rest('GET', `operations/${id}/wait`);
     if (!['queued', 'running'].includes(operation.state)) return operation;
   }

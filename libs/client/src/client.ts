@@ -132,7 +132,7 @@ export class DrvsClient {
     } = {},
   ): AsyncGenerator<ItemOf<Path>, void, undefined> {
     const filled = fillPath(path, options.path as object | undefined);
-    for (let cursor: string | null = null; ; ) {
+    for (let cursor: string | null = null; ;) {
       const url = new URL(this.url + filled);
       const query = { limit: PAGE_SIZE, ...options.query, cursor } as Record<string, unknown>;
       for (const [name, value] of Object.entries(query)) {
@@ -173,7 +173,7 @@ export class DrvsClient {
    */
   async *events({ since, signal }: { since?: string; signal?: AbortSignal } = {}): AsyncGenerator<EventView> {
     let last = since;
-    for (let lastEventAt = performance.now(); ; ) {
+    for (let lastEventAt = performance.now(); ;) {
       try {
         const headers: Record<string, string> = { accept: 'text/event-stream' };
         if (last !== undefined) headers['last-event-id'] = last;

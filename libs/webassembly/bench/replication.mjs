@@ -106,7 +106,7 @@ async function pauseOf(own, lost, signal, replicate) {
   const began = performance.now();
   drvm.signal(cast[lost], signal);
   await sleep(20);
-  for (const before = await written(); (await written()) <= before; ) await sleep(2);
+  for (const before = await written(); (await written()) <= before;) await sleep(2);
   const seconds = (performance.now() - began) / 1000;
   await drvm.call('process.kill', { pid, signal: 'KILL' }, { at });
   if (drvm.isAlive(cast[lost])) await drvm.kill(cast[lost]);

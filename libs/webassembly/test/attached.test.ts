@@ -37,7 +37,7 @@ test.each([
     const onChunk = (_header: unknown, bytes: Buffer) => void chunks.push(bytes);
     const reading = drvm.call('process.output', { pid, follow: true, attached: true }, { at, onChunk });
     const writing = (async () => {
-      for (let offset = 0; offset < input.length; ) {
+      for (let offset = 0; offset < input.length;) {
         await drvm.call('process.awaitInputRoom', { pid }, { at });
         const body = input.subarray(offset, offset + MAX_INPUT_BYTES);
         const request = { pid, offset, end: offset + body.length === input.length };

@@ -100,7 +100,7 @@ describeWith('clang')('replicated processes', () => {
   }
 
   async function until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
-    for (const deadline = performance.now() + 90_000; performance.now() < deadline; ) {
+    for (const deadline = performance.now() + 90_000; performance.now() < deadline;) {
       // A former primary exits when it hears of its successor, and its agent would start it again.
       for (const index of NODES)
         if (!drvm.isAlive(index) && !stayDown.has(index)) await drvm.startContainer(index);

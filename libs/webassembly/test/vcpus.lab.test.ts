@@ -34,7 +34,7 @@ describe('a DRVM with two vCPUs on each node', () => {
 
   async function goesOn(pid: number): Promise<void> {
     const cpuMs = async () => (await drvm.call('process.list', {})).find((row) => row.pid === pid)?.cpuMs;
-    for (const before = await cpuMs(); (await cpuMs())! < before! + 60; )
+    for (const before = await cpuMs(); (await cpuMs())! < before! + 60;)
       await new Promise((resolve) => setTimeout(resolve, 20));
   }
 

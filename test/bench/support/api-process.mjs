@@ -26,7 +26,7 @@ export async function startServer(script, env = {}, path = '/', args = []) {
     await gone;
   };
   const url = `http://127.0.0.1:${port}`;
-  for (const until = Date.now() + START_WITHIN_MS; ; ) {
+  for (const until = Date.now() + START_WITHIN_MS; ;) {
     if (child.exitCode !== null) throw new Error(`${script} ended with ${child.exitCode}`);
     const status = await fetch(`${url}${path}`).then(
       (response) => response.status,

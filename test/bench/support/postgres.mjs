@@ -57,7 +57,7 @@ export async function startPostgres() {
   };
   process.once('exit', () => child.kill('SIGINT'));
   const url = `postgresql://drvs@127.0.0.1:${port}/postgres`;
-  for (const until = Date.now() + START_WITHIN_MS; ; ) {
+  for (const until = Date.now() + START_WITHIN_MS; ;) {
     const client = new pg.Client({ connectionString: url });
     try {
       await client.connect();

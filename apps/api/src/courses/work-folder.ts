@@ -135,7 +135,7 @@ export class WorkFolder {
     const generated = new GeneratedFiles(call);
     const doubtful: Listed[] = [];
     let skipped = '/';
-    for (let after: string | null = null; ; ) {
+    for (let after: string | null = null; ;) {
       const { result, body }: Reply<ContainerResult<'file.readTree'>> = await call('file.readTree', {
         path,
         after,

@@ -4,16 +4,7 @@ import { CHANNEL_PREFIX, HASH_OPTION, isRequested, VARIABLE_PREFIX } from './req
 
 /** Why an entry must change. */
 export type Problem =
-  | 'syntax'
-  | 'path'
-  | 'url'
-  | 'file'
-  | 'option'
-  | 'hash'
-  | 'variable'
-  | 'foreignFile'
-  | 'host'
-  | 'channel';
+  'syntax' | 'path' | 'url' | 'file' | 'option' | 'hash' | 'variable' | 'foreignFile' | 'host' | 'channel';
 /** What is left out of an entry that is accepted. */
 export type Omission = 'system' | 'build' | 'version' | 'section';
 

@@ -105,7 +105,7 @@ export class DrvmLink {
     params: ContainerParams<M>,
     { body, signal = this.signal }: Pick<RpcCallOptions, 'body' | 'signal'> = {},
   ): Promise<Reply<ContainerResult<M>>> {
-    for (let deadline: Deadline | undefined; ; ) {
+    for (let deadline: Deadline | undefined; ;) {
       signal.throwIfAborted();
       const asked = this.drvm;
       try {

@@ -238,7 +238,7 @@ export class OperationsService {
 
   /** Every state of it that is seen, until it has ended. */
   async *follow(actor: Actor, id: string, signal: AbortSignal): AsyncGenerator<OperationView> {
-    for (let last = ''; ; ) {
+    for (let last = ''; ;) {
       const changed = this.notices.next('drvs_operation', id, POLL_INTERVAL_MS, signal);
       changed.catch(() => undefined);
       const view = await this.show(actor, id);

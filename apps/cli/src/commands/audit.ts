@@ -57,7 +57,7 @@ async function archive(shell: Shell, ageSeconds: number): Promise<void> {
   const { api } = shell;
   const before = new Date(Math.max(0, Date.now() - ageSeconds * 1_000)).toISOString();
   const archives: AuditArchiveView[] = [];
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const made = await api.post('/audit/archives', { body: { before } });
     if (made.file !== null) archives.push(made);
     hasMore = made.hasMore;

@@ -263,7 +263,7 @@ async function findBackup(shell: Shell, which: string): Promise<BackupView> {
 
 /** Waits for the operations that are in the way, such as the restart that the cluster tries by itself. */
 async function followWhenFree(shell: Shell, start: () => Promise<OperationView>): Promise<OperationView> {
-  for (let awaited: unknown; ; ) {
+  for (let awaited: unknown; ;) {
     try {
       return await shell.follow(await start());
     } catch (error) {

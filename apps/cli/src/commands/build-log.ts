@@ -7,7 +7,7 @@ const FOLLOW_SECONDS = 20;
 
 /** The commands and their output, without the lines about the operation itself. */
 export async function printLog(shell: Shell, id: string): Promise<void> {
-  for (let cursor: string | null = null; ; ) {
+  for (let cursor: string | null = null; ;) {
     const page: OperationLogPage = await shell.api.get('/operations/{id}/logs', {
       id,
       query: { cursor, limit: 500, waitSeconds: FOLLOW_SECONDS },

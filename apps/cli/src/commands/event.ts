@@ -27,7 +27,7 @@ export function registerEvent(program: Command, shell: Shell): void {
         return;
       }
       let last = options.since ?? null;
-      for (let lastHeardAt = performance.now(); ; ) {
+      for (let lastHeardAt = performance.now(); ;) {
         try {
           const response = await api.open('get', '/events', {
             headers: { accept: 'text/event-stream', ...(last === null ? {} : { 'last-event-id': last }) },

@@ -65,7 +65,7 @@ export function registerOperation(program: Command, shell: Shell): void {
     .option('-f, --follow', 'stream the log until the operation finishes')
     .action(async (id: string, options: { follow?: boolean }) => {
       const { api } = shell;
-      for (let cursor: string | null = null; ; ) {
+      for (let cursor: string | null = null; ;) {
         const page: OperationLogPage = await api.get('/operations/{id}/logs', {
           id,
           query: { cursor, limit: 500, waitSeconds: options.follow ? FOLLOW_SECONDS : 0 },

@@ -42,7 +42,7 @@ export function registerProtocols(program: Command, shell: Shell): void {
       const faults = faultKinds(words.faults, FAULT_KINDS);
       const progress = shell.progress();
       let report: ProtocolSimulationReport;
-      for (let done = 0; ; ) {
+      for (let done = 0; ;) {
         const seed = first + done;
         const onProgress = (share: number): void => progress.show(`seed ${seed}`, (done + share) / seeds);
         report = await simulateProtocols({ nodes, seed, events, faults, onProgress });

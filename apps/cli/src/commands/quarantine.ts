@@ -80,7 +80,7 @@ async function adoptAll(shell: Shell, options: AdoptOptions): Promise<void> {
   const waiting = new Map((await api.get('/quarantine')).map(({ drvmId, name }) => [drvmId, name]));
   const adopted: AdoptedDrvm[] = [];
   let failed: (FailureBody & { drvmId: string; name: string | null })[] = [];
-  for (let before = -1; before < adopted.length; ) {
+  for (let before = -1; before < adopted.length;) {
     before = adopted.length;
     failed = [];
     for (const [drvmId, name] of waiting) {

@@ -57,7 +57,7 @@ function supervise(parts: Part[]): Supervisor {
 }
 
 async function until<T>(check: () => T | null | undefined | false): Promise<T> {
-  for (const deadline = performance.now() + 60_000; ; ) {
+  for (const deadline = performance.now() + 60_000; ;) {
     const found = check();
     if (found) return found;
     if (performance.now() > deadline) throw new Error(`it did not happen: ${check}`);

@@ -63,7 +63,7 @@ class Keeper {
 
   async run(isReady: (name: string) => boolean): Promise<void> {
     let { adopted } = this;
-    for (let failures = 0; !this.isStopping; ) {
+    for (let failures = 0; !this.isStopping;) {
       if (this.isOff) {
         // An agent that a supervisor before this one was just ending.
         await stopPart(this.part, adopted ?? this.status.process, this.folder, this.report);

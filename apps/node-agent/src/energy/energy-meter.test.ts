@@ -74,7 +74,7 @@ describe('a meter of watts', () => {
     const root = await powercap({ 'intel-rapl:0': { name: 'package-0', energy: 5, range: 100 } });
     const log = createLog('error', 'node1');
     const meter = new EnergyMeter(['/bin/echo', '42.5', 'W'], root, log);
-    for (const until = Date.now() + 20_000; !meter.read() && Date.now() < until; ) {
+    for (const until = Date.now() + 20_000; !meter.read() && Date.now() < until;) {
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
     expect(meter.read()).toMatchObject({ source: 'command' });

@@ -68,7 +68,7 @@ export class FileStorage {
       case 'write': {
         const handle = await this.#handle(operation.file);
         const { bytes, at } = operation;
-        for (let done = 0; done < bytes.length; ) {
+        for (let done = 0; done < bytes.length;) {
           const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, at + done);
           done += bytesWritten;
         }

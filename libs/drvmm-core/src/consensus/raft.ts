@@ -136,12 +136,7 @@ export interface PersistBatch {
 }
 
 export type RefusalReason =
-  | 'notLeader'
-  | 'transferring'
-  | 'storageFull'
-  | 'overloaded'
-  | 'tooLarge'
-  | 'notNow';
+  'notLeader' | 'transferring' | 'storageFull' | 'overloaded' | 'tooLarge' | 'notNow';
 
 export type RaftEffect =
   | { kind: 'send'; to: ReplicaId; message: RaftMessage }

@@ -475,7 +475,7 @@ export class Swim {
         return;
       case 'join': {
         const members = [...this.#members.values()];
-        for (let sent = 0; sent < members.length; ) sent += this.#sendSlice(fromAddress, false, members);
+        for (let sent = 0; sent < members.length;) sent += this.#sendSlice(fromAddress, false, members);
         return;
       }
       case 'state':

@@ -24,7 +24,7 @@ async function print(task, bytes) {
 
 async function readAll(log) {
   const parts = [];
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const pieces = await log.read(offset);
     if (pieces.length === 0) return Buffer.concat(parts);
     parts.push(...pieces.map(({ bytes }) => bytes));

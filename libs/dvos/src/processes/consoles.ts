@@ -102,7 +102,7 @@ export class ConsoleManager {
     try {
       if (rows !== undefined && columns !== undefined) shown.resize(rows, columns);
       if (isRepainted) shown.repaint();
-      for (let lost = 0; ; ) {
+      for (let lost = 0; ;) {
         for (const signal of [context.signal, closed]) signal.throwIfAborted();
         const { offset: at, bytes } = screen.read(viewer.next, CHUNK_BYTES);
         lost += Math.max(0, at - viewer.next);

@@ -128,7 +128,7 @@ export class HostOutputStore {
   append(number: number, stream: StreamName, bytes: Uint8Array): void {
     const line = this.#lines.get(number);
     if (!line) return;
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       if (line.pendingBytes > 0 && line.pendingStream !== stream) {
         this.#flushLine(line);
         // What the host refused must not become part of the other stream.
@@ -252,7 +252,7 @@ export class HostOutputStore {
         while (line.segments.length > 2 && line.mayDropOldest) this.#removeSegment(line.segments.shift()!);
       }
       const fd = this.#descriptor(segment);
-      for (let done = 0; done < record.length; ) {
+      for (let done = 0; done < record.length;) {
         done += writeSync(fd, record, done, record.length - done, segment.length + done);
       }
     } catch (error) {
@@ -332,7 +332,7 @@ export class HostOutputStore {
     const first = index.findLast((entry) => entry.offset <= offset) ?? { offset: segment.start, at: 0 };
     const until = index.find((entry) => entry.offset >= offset + maxBytes)?.at ?? segment.length;
     const records = Buffer.allocUnsafe(until - first.at);
-    for (let done = 0; done < records.length; ) {
+    for (let done = 0; done < records.length;) {
       const count = readSync(
         this.#descriptor(segment),
         records,

@@ -64,7 +64,7 @@ export function decodeRecords(
 ): OutputPiece[] {
   const pieces: OutputPiece[] = [];
   const headerBytes = HEADER_BYTES[format];
-  for (let at = 0, offset = start; at + headerBytes <= file.length; ) {
+  for (let at = 0, offset = start; at + headerBytes <= file.length;) {
     const length = format === 'plain' ? file.readUInt32BE(at + 1) : file.readUInt32LE(at + 1);
     const next = at + headerBytes + length;
     if ((file[at] !== STDOUT && file[at] !== STDERR) || next > file.length) break;

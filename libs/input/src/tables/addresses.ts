@@ -20,7 +20,7 @@ export function readAddressList(bytes: Uint8Array): ListedAddress[] | null {
   const found: ListedAddress[] = [];
   for (const [index, untrimmed] of csvLines(decodeText(bytes)).entries()) {
     const text = untrimmed.replace(/^[\s,;]+/, '');
-    for (ITEM.lastIndex = 0; ITEM.lastIndex < text.length; ) {
+    for (ITEM.lastIndex = 0; ITEM.lastIndex < text.length;) {
       const [, quoted, plain, bracketed, bare] = ITEM.exec(text) ?? [];
       const address = bracketed ?? bare;
       if (address === undefined) return null;

@@ -30,7 +30,7 @@ export interface Balancing {
 export function planBalance(input: PlanInput, { slices = true }: { slices?: boolean } = {}): Plan {
   const balancing = begin(input);
   const steps: PlanStep[] = [];
-  for (let before = -1; steps.length > before; ) {
+  for (let before = -1; steps.length > before;) {
     // A slice that left makes room for processes, and the other way round: until neither finds anything more.
     before = steps.length;
     balancing.rejections = new Rejections();

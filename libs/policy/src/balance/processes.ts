@@ -19,7 +19,7 @@ export function moveProcesses(balancing: Balancing): PlanStep[] {
     if (ledger.nodes[ledger.sliceNode[slice]].state === 'up') slicesOf[ledger.sliceDrvm[slice]].push(slice);
   }
   const steps: PlanStep[] = [];
-  for (let isMoving = true; isMoving; ) {
+  for (let isMoving = true; isMoving;) {
     // A move of one DRVM cools a node that another shares, so the DRVMs are gone through until nothing changes.
     isMoving = false;
     for (const slices of slicesOf) {

@@ -32,7 +32,7 @@ export function moveSlices(balancing: Balancing): PlanStep[] {
   }
   hot.sort((a, b) => ledger.nodeStrain(b) - ledger.nodeStrain(a) || rank[a] - rank[b]);
   const cool = new CoolestFirst(ledger, rank);
-  for (let isMoving = true; isMoving; ) {
+  for (let isMoving = true; isMoving;) {
     isMoving = false;
     for (const node of hot) {
       for (;;) {

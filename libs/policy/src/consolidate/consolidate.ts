@@ -60,7 +60,7 @@ export function planConsolidation(input: ConsolidateInput): Plan {
     budget: { moves: movesLeft(snapshot, policy), switches: policy.power.switchesMax },
   };
   const steps: PlanStep[] = [];
-  for (let emptied = -1; emptied !== 0; ) {
+  for (let emptied = -1; emptied !== 0;) {
     // What one pass could not empty, the next might, with the others gone; a pass that empties nothing is the last.
     emptied = 0;
     emptying.rejections = new Rejections();

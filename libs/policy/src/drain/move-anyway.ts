@@ -18,7 +18,7 @@ export function moveAllAnyway(
   move: (slice: number, rejections: Rejections) => PlanStep[],
 ): { steps: PlanStep[]; rejections: Rejections } {
   const steps: PlanStep[] = [];
-  for (let left = [...slices]; ; ) {
+  for (let left = [...slices]; ;) {
     const rejections = new Rejections();
     const stuck = left.filter((slice) => {
       const made = move(slice, rejections);

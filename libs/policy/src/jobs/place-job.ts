@@ -77,7 +77,7 @@ function place(request: PlaceRequest, rooms: Room[], isEven: boolean): JobPart[]
   const { minParts, maxParts, maxRanksPerPart = request.ranks, nodes = [] } = request;
   const parts: JobPart[] = [];
   const used = new Set<Room>();
-  for (let left = request.ranks; left > 0; ) {
+  for (let left = request.ranks; left > 0;) {
     const partsToCome = Math.max(1, minParts - parts.length);
     const wanted = Math.min(maxRanksPerPart, isEven ? Math.ceil(left / partsToCome) : left - partsToCome + 1);
     const taken = (room: Room): number => Math.min(wanted, ranksIn(room, request));

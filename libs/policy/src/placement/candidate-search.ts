@@ -319,7 +319,7 @@ class NodeTable {
     this.#pool.sort((a, b) => (costs[a] as number) - (costs[b] as number) || a - b);
     this.#start(this.#beginning());
     let swaps = REPAIR_SWAPS;
-    for (let missing = this.#shortage(); missing > 0; ) {
+    for (let missing = this.#shortage(); missing > 0;) {
       if (swaps <= 0) return null;
       const less = this.#repair(missing);
       swaps -= this.count * this.#size;

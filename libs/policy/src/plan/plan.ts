@@ -2,14 +2,7 @@ import type { ParkingAction, ResourceAmounts } from '@drvs/contracts';
 import type { RejectionRule, StepReason } from './reasons.js';
 
 export type PlanKind =
-  | 'balance'
-  | 'consolidate'
-  | 'drain'
-  | 'restore'
-  | 'reallocate'
-  | 'power'
-  | 'evacuate'
-  | 'undo';
+  'balance' | 'consolidate' | 'drain' | 'restore' | 'reallocate' | 'power' | 'evacuate' | 'undo';
 
 /**
  * What to do, in order; the cluster is valid before and after every single step. Ids are those of the snapshot; the

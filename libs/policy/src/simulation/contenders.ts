@@ -12,13 +12,7 @@ export interface Contender {
 }
 
 export type ContenderName =
-  | 'nothing'
-  | 'first-fit'
-  | 'best-fit'
-  | 'round-robin'
-  | 'best-fit-shares'
-  | 'threshold'
-  | 'planned';
+  'nothing' | 'first-fit' | 'best-fit' | 'round-robin' | 'best-fit-shares' | 'threshold' | 'planned';
 
 export const CONTENDERS: readonly Contender[] = [
   { name: 'nothing', placement: 'emptiest', sharesIdle: false, isPlanned: false },

@@ -73,7 +73,7 @@ export function dayModel(nodeCount: number, hours: number, seed: number): DayMod
   const capacityMilli = nodes.reduce((sum, { total }) => sum + total.cpuMilli, 0);
   const departments = Math.max(1, Math.round(nodeCount / NODES_PER_DEPARTMENT));
   const residents: Workload[] = [];
-  for (let given = 0; given < RESIDENT_SHARE * capacityMilli; ) {
+  for (let given = 0; given < RESIDENT_SHARE * capacityMilli;) {
     const number = residents.length;
     const chance = random();
     const kind = chance < 0.7 ? 'office' : chance < 0.9 ? 'research' : 'service';
@@ -91,7 +91,7 @@ export function dayModel(nodeCount: number, hours: number, seed: number): DayMod
   const batches: DayModel['batches'] = [];
   const rateMax = BATCHES_PER_NODE_HOUR * nodeCount * EVENING_FACTOR;
   // A Poisson process of the greatest rate, thinned to that of the hour (Lewis and Shedler 1979).
-  for (let atMs = 0; ; ) {
+  for (let atMs = 0; ;) {
     atMs += (-Math.log(1 - random()) / rateMax) * HOUR_MS;
     if (atMs >= hours * HOUR_MS) break;
     if (random() > (isEvening(atMs) ? 1 : 1 / EVENING_FACTOR)) continue;

@@ -224,7 +224,7 @@ class Survey {
     open.at(-1)!.assigned++;
     if (previous === undefined) return;
     let low = 0;
-    for (let high = open.length - 1; low < high; ) {
+    for (let high = open.length - 1; low < high;) {
       const middle = (low + high + 1) >> 1;
       if (open[middle]!.start < previous) low = middle;
       else high = middle - 1;

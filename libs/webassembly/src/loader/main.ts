@@ -7,7 +7,7 @@ import { compressIfLarge } from './compression.js';
 import { instrument } from './instrument.js';
 
 function writeAll(fd: number, bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(fd, bytes, at);
     } catch (error) {

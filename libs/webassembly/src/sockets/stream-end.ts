@@ -374,7 +374,7 @@ const isCount = (value: number): boolean => Number.isInteger(value) && value >= 
 const isFlag = (value: boolean): boolean => typeof value === 'boolean';
 
 function* piecesOf(ring: ByteRing): Generator<Uint8Array> {
-  for (let at = 0; at < ring.length; ) {
+  for (let at = 0; at < ring.length;) {
     const piece = ring.piece(at, ring.length);
     at += piece.length;
     yield piece;

@@ -154,7 +154,7 @@ describe('connections', () => {
     const [connecting, accepting] = connect();
     const block = new Uint8Array(65_536);
     let written = 0;
-    for (let count = 0; count !== EAGAIN; ) {
+    for (let count = 0; count !== EAGAIN;) {
       count = connecting.write(block);
       if (count > 0) written += count;
       streams[0]!.say(connecting);

@@ -42,7 +42,7 @@ class UnpackedFile {
   ) {}
 
   *take(piece: Piece): Generator<Piece> {
-    for (let rest = this.#afterMap(piece); rest.length > 0; ) {
+    for (let rest = this.#afterMap(piece); rest.length > 0;) {
       const [offset, length] = this.#numbers.slice(1 + 2 * this.#range, 3 + 2 * this.#range);
       if (offset === undefined || length === undefined) throw this.#malformed();
       const bytes = rest.subarray(0, length - this.#takenOfRange);

@@ -119,7 +119,7 @@ export class BackupStep {
 
   /** Gives up on a node after half a minute. Only a locked repository is left to the runner, which waits much longer. */
   async retrying<T>(attempt: () => Promise<T>): Promise<T> {
-    for (const delays = [...RETRY_DELAYS_MS]; ; ) {
+    for (const delays = [...RETRY_DELAYS_MS]; ;) {
       try {
         return await attempt();
       } catch (thrown) {

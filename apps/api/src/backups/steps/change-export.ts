@@ -52,7 +52,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   }
 
   async *queue(): AsyncGenerator<{ page: string; jobs: number }> {
-    for (let next: number | undefined = 0; next !== undefined; ) {
+    for (let next: number | undefined = 0; next !== undefined;) {
       const after: number = next;
       const { result, body } = await this.#resuming(({ primary: { agent, drvmId, signal } }) =>
         agent.callContainer(drvmId, 'job.export', { after }, { signal, timeoutMs: CALL_TIMEOUT_MS }),
@@ -90,7 +90,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   }
 
   async #resuming<T>(call: (reader: ExportReader) => Promise<T>): Promise<T> {
-    for (let reconnect: Reconnect | undefined; ; ) {
+    for (let reconnect: Reconnect | undefined; ;) {
       try {
         return await call(this.#reader);
       } catch (error) {

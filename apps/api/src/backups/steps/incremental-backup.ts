@@ -103,7 +103,7 @@ function outage(step: BackupStep, about: About, startedAt: Date): Reconnect {
 
   return async (interruption, begin) => {
     step.context.log(`reading was interrupted: ${DrvsError.from(interruption).message}`);
-    for (let error = interruption; ; ) {
+    for (let error = interruption; ;) {
       await waitAfter(error);
       try {
         const primary = await step.primary();

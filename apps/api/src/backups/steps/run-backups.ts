@@ -57,7 +57,7 @@ export class RunBackups {
 
   async *#runsOf(primary: Primary, hasPool: boolean): AsyncGenerator<RunWithOutput> {
     const { drvmId } = primary;
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const page = await this.database.unrestricted.run.findMany({
         where: { drvmId, number: { gt: after } },
         orderBy: { number: 'asc' },
@@ -109,7 +109,7 @@ async function* piecesInPool(
   { pid }: Run,
 ): AsyncGenerator<{ offset: number; bytes: Uint8Array }> {
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const { result, body } = await agent.callContainer(
       drvmId,
       'process.readOutput',

@@ -60,7 +60,7 @@ const HOUR_MS = 3_600_000;
 /** The parts of a time by the hours in which they lie. */
 export function byHour(fromMs: number, toMs: number): { hourMs: number; seconds: number }[] {
   const parts: { hourMs: number; seconds: number }[] = [];
-  for (let from = fromMs; from < toMs; ) {
+  for (let from = fromMs; from < toMs;) {
     const hourMs = Math.floor(from / HOUR_MS) * HOUR_MS;
     const to = Math.min(toMs, hourMs + HOUR_MS);
     parts.push({ hourMs, seconds: (to - from) / 1_000 });

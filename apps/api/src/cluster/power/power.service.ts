@@ -176,7 +176,7 @@ export class PowerService {
   }
 
   async #reached(nodeId: string, to: 'on' | 'off', withinMs: number, signal: AbortSignal): Promise<void> {
-    for (const deadline = new Deadline(withinMs); ; ) {
+    for (const deadline = new Deadline(withinMs); ;) {
       await this.advance(nodeId, signal);
       const row = await this.database.unrestricted.nodePower.findUnique({ where: { nodeId } });
       const state = (row?.state ?? 'on') as PowerState;

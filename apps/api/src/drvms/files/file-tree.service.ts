@@ -66,7 +66,7 @@ export class FileTreeService {
     first: Reply<TreePage>,
     signal: AbortSignal,
   ): AsyncGenerator<ZipEntry> {
-    for (let { result, body } = first; ; ) {
+    for (let { result, body } = first; ;) {
       const pairs = splitContents(result.entries, body);
       if (pairs === null) throw new DrvsError('Internal', `${found.name} sent a malformed batch of files`);
       for (const [{ path: name, kind, mode, modifiedMs, target = '' }, inline] of pairs) {

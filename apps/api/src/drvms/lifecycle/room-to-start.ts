@@ -91,7 +91,7 @@ export async function makeRoom(
   options: SliceChangeOptions,
 ): Promise<void> {
   await changes.rollBackOpen(options);
-  for (let lost = 0; ; ) {
+  for (let lost = 0; ;) {
     const move = await database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
       const [first] = await movesToStart(tx, drvmId);

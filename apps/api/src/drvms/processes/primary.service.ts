@@ -158,7 +158,7 @@ export class PrimaryService {
       });
       primaryIndex ??= row?.homeIndex ?? homeIndex;
       const lost = new Set<number>();
-      for (let index: number | undefined = primaryIndex; ; ) {
+      for (let index: number | undefined = primaryIndex; ;) {
         asked = { index, abort: new AbortController() };
         try {
           return await ask(index, asked.abort.signal);

@@ -44,7 +44,7 @@ export class StoredOutput {
 
   async *#piecesFrom(first: Piece, drvm: DrvmRow, { pid, outputBytes }: Run): AsyncGenerator<Uint8Array> {
     const end = Number(outputBytes);
-    for (let piece = first; piece.bytes.length > 0; ) {
+    for (let piece = first; piece.bytes.length > 0;) {
       yield piece.bytes.subarray(0, Math.max(0, end - piece.offset));
       const next = piece.offset + piece.bytes.length;
       if (next >= end) return;

@@ -66,7 +66,7 @@ export class ReplicaHandover {
   /** Waits for all replicas and a quorum while there is progress. Null when there is nothing to wait for. */
   async #awaitRemainder(drvmId: string, options: SliceChangeOptions): Promise<Remainder | null> {
     const deadline = new Deadline(options.withinMs);
-    for (let stuck = 0; ; ) {
+    for (let stuck = 0; ;) {
       const drvm = await this.work.drvm(drvmId);
       if (!isReplicated(drvm)) return null;
       const status = await this.work.primaryStatus(drvmId, options);

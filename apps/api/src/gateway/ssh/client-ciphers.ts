@@ -24,7 +24,7 @@ export function ciphersOf(bytes: Buffer): string[] | undefined {
   if (start === 0 || bytes.length < start + AT.lists) return undefined;
   if (bytes[start + AT.type] !== SSH_MSG_KEXINIT) return [];
   const lists: string[][] = [];
-  for (let at = start + AT.lists; lists.length < 4; ) {
+  for (let at = start + AT.lists; lists.length < 4;) {
     if (bytes.length < at + 4) return undefined;
     const end = at + 4 + bytes.readUInt32BE(at);
     if (end > MAX_BYTES) return [];

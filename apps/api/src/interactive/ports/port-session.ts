@@ -46,7 +46,7 @@ export class PortSession extends SocketSession {
   }
 
   async #pass(bytes: Uint8Array): Promise<void> {
-    for (let rest = bytes; rest.length > 0 && !this.stop.signal.aborted; ) {
+    for (let rest = bytes; rest.length > 0 && !this.stop.signal.aborted;) {
       const part = rest.subarray(0, PORT_FORWARD_WINDOW_BYTES - this.#unacknowledgedOut);
       rest = rest.subarray(part.length);
       this.#unacknowledgedOut += part.length;

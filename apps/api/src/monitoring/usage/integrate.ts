@@ -65,7 +65,7 @@ export class HeldIntegral {
       this.#count(span, begin, end);
       return;
     }
-    for (let at = begin; at < end; ) {
+    for (let at = begin; at < end;) {
       const midnight = (Math.floor(at / DAY_MS) + 1) * DAY_MS;
       const until = Math.min(end, midnight);
       this.#count(span, at, until);

@@ -90,7 +90,7 @@ async function labelsOf(
 }
 
 async function* spansOf(tx: Transaction, { from, to, tenantId }: Window): AsyncGenerator<HeldSpan> {
-  for (let last = 0n; ; ) {
+  for (let last = 0n; ;) {
     const rows = await tx.$queryRaw<SpanRow[]>`
       SELECT id, tenant, drvm, drvm_id::text AS "drvmId", cpu_milli AS "cpuMilli", memory_mib AS "memoryMiB",
         disk_gib AS "diskGiB", network_mbps AS "networkMbps", from_at, to_at FROM usage_span

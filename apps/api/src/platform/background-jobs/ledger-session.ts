@@ -233,7 +233,7 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
   }
 
   async #superviseConnection(first: pg.Client): Promise<void> {
-    for (let client: pg.Client = first; ; ) {
+    for (let client: pg.Client = first; ;) {
       const pings = setInterval(() => void this.#ping(), PING_EVERY_MS).unref();
       await new Promise<void>((resolve) => client.once('end', resolve));
       clearInterval(pings);

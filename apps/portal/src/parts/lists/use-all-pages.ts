@@ -31,7 +31,7 @@ export function useAllPages<Data, Item extends { id: string }>(
     void (async () => {
       const pages: Item[][] = [];
       let failure: CombinedError | undefined;
-      for (let { pageInfo } = listOf(data); pageInfo.hasNextPage; ) {
+      for (let { pageInfo } = listOf(data); pageInfo.hasNextPage;) {
         const result = await client.query(
           query,
           { after: pageInfo.endCursor },

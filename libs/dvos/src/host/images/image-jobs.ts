@@ -51,7 +51,7 @@ export class ImageJobs {
     if (offset === 0) await mkdir(this.folder, { recursive: true, mode: 0o700 });
     await requireFreeDisk(this.folder);
     await using file = await open(this.#uploadOf(id), offset === 0 ? 'w' : 'r+', 0o600);
-    for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at, null, offset + at)).bytesWritten;
+    for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at, null, offset + at)).bytesWritten;
   }
 
   create({ id, source, maxBytes, timeoutMs }: Creation, context: RpcContext): Promise<ImageFacts> {

@@ -72,7 +72,7 @@ export async function sendImages(
     isDumping = false;
   };
   dump.then(settle, settle);
-  for (let number = 1, sentAtMs = performance.now(); isDumping; ) {
+  for (let number = 1, sentAtMs = performance.now(); isDumping;) {
     const name = `pages-${number}.img`;
     const isComplete = existsSync(join(folder, `pages-${number + 1}.img`));
     const bytes = statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0;
@@ -118,7 +118,7 @@ export class ImageReceiver implements Disposable {
       this[Symbol.dispose]();
       this.#open = { name, fd: openSync(join(this.folder, name), 'r+') };
     }
-    for (let done = 0; done < body.length; ) {
+    for (let done = 0; done < body.length;) {
       done += writeSync(this.#open.fd, body, done, body.length - done, offset + done);
     }
     if (gmac(body) !== checksum) throw malformed(`${name} has a wrong checksum`);

@@ -21,7 +21,7 @@ export async function preCopy(
 ): Promise<number[]> {
   const sent: number[] = [];
   try {
-    for (let profile = whole; ; ) {
+    for (let profile = whole; ;) {
       const parent = randomUUID();
       const copying = attempt.call(target, 'migration.preCopy', { source, parent, profile });
       const { bytes, dirtyBytes } = await attempt.watch([source, target], copying, parent);

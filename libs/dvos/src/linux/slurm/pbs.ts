@@ -19,7 +19,7 @@ const WITHOUT_VALUE = 'VhIXz';
 /** @param ignored gets the directives that have no counterpart */
 export function pbsOptions(words: readonly string[], ignored: string[]): Options {
   const options: Options = new Map();
-  for (const rest = words.toReversed(); rest.length > 0; ) {
+  for (const rest = words.toReversed(); rest.length > 0;) {
     const word = rest.pop()!;
     const [, letter = '', joined] = /^-(\w)(.*)$/s.exec(word) ?? [];
     const value = letter === '' || WITHOUT_VALUE.includes(letter) ? '' : joined || (rest.pop() ?? '');

@@ -269,6 +269,6 @@ export async function readAt(file: fs.FileHandle, offset: number, length: number
 }
 
 export async function writeAt(file: fs.FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length; )
+  for (let at = 0; at < bytes.length;)
     at += (await file.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
 }

@@ -11,7 +11,7 @@ export function nameOf(bytes: Buffer): string {
   const text = bytes.toString();
   if (isUtf8(bytes) && !ESCAPE.test(text)) return text;
   let name = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = [1, 2, 3, 4].find((count) => isUtf8(bytes.subarray(at, at + count)));
     const character = length === undefined ? null : bytes.toString('utf8', at, at + length);
     const isKept = character !== null && !ESCAPE.test(character);

@@ -53,7 +53,7 @@ export class GuestFiles {
 
   /** In the order of their names' bytes. */
   async *list(path: string, after = ''): AsyncGenerator<GuestFile> {
-    for (let last = after; ; ) {
+    for (let last = after; ;) {
       const page = await this.call('list', path, [], last);
       const files = parseFiles(page);
       for (const file of files) {

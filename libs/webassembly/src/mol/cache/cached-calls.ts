@@ -218,7 +218,7 @@ export class CachedCalls {
 function copyOut(c: Caller, vectors: number, count: number, file: FileCopy, from: number, to: number): void {
   c.step = COPYING;
   c.io.diskRead += to - from;
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const start = at % PAGE_BYTES;
     const part = file.pages.get(pageOf(at))!.bytes.subarray(start, start + to - at);
     scatter(c, vectors, count >>> 0, c.scratch[DONE]!, part);

@@ -241,7 +241,7 @@ export class Overflow {
     if (!isOn() || !(this.#isSpread(storage) || this.#needsSmallerSuccessor(storage)))
       return extents.localBytes;
     placer.refresh();
-    for (let idle = 0; idle < IDLE_TICKS && placer.excessBytes(to) > 0 && this.#active?.placer === placer; ) {
+    for (let idle = 0; idle < IDLE_TICKS && placer.excessBytes(to) > 0 && this.#active?.placer === placer;) {
       await sleep(TICK_MS);
       idle = placer.isMoving ? 0 : idle + 1;
     }

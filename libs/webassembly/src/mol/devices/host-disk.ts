@@ -71,7 +71,7 @@ async function whole(
   some: (rest: Uint8Array, done: number) => Promise<number>,
 ): Promise<number> {
   try {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const count = await some(bytes.subarray(done), done);
       if (count === 0) return EIO;
       done += count;

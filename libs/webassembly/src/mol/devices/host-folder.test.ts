@@ -93,7 +93,7 @@ describe('a folder of a host', () => {
     const names = Array.from({ length: 900 }, (_, i) => `${String(i).padStart(4, '0')}-${'x'.repeat(100)}`);
     for (const name of names) writeFileSync(join(inside, 'deep', name), '');
     const found: string[] = [];
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const page = await folder.list({ path: ['deep'], after: found.at(-1) });
       found.push(...page.entries.map(({ name }) => name));
       isLast = page.isLast;

@@ -476,7 +476,7 @@ export class Systask {
     const shadow = this.#shadows.take(bytes);
     departure.shadow = shadow;
     let rounds = 0;
-    for (let last = Number.POSITIVE_INFINITY; rounds < MAX_ROUNDS; ) {
+    for (let last = Number.POSITIVE_INFINITY; rounds < MAX_ROUNDS;) {
       const before = sending.bytes;
       for (const part of this.#kernel.preCopy(endpoint, shadow, rounds === 0)) await sending.part(part);
       await sending.settled();

@@ -124,7 +124,7 @@ export function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
 export function decodeEntries({ buffer, byteOffset, length }: Uint8Array): LogEntry[] {
   const bytes = Buffer.from(buffer, byteOffset, length);
   const entries: LogEntry[] = [];
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const isFixed = bytes[at] === ASKED || bytes[at] === KEPT;
     const from = at + (isFixed ? ASKED_BYTES : HEAD_BYTES);
     const to = from + bytes.readUInt32LE(at + 1);

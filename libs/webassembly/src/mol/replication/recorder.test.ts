@@ -20,7 +20,7 @@ it('lets the primary do a thing at the very time at which followers are to do it
   const times: number[] = [];
   const showProc = () => {
     times.push(recorder.now());
-    for (const until = Date.now() + 3; Date.now() < until; );
+    for (const until = Date.now() + 3; Date.now() < until;);
     times.push(recorder.now());
   };
   const { vfs } = recorder.watch({ vfs: { showProc }, tty: {}, ds: {} } as unknown as Storage);

@@ -84,7 +84,7 @@ export class ImageFolder {
     let unsyncedBytes = 0;
     for await (const chunk of chunks) {
       await this.#claim(chunk.length);
-      for (let at = 0; at < chunk.length; )
+      for (let at = 0; at < chunk.length;)
         at += (await file.write(chunk, at).catch(rethrowFull)).bytesWritten;
       unsyncedBytes += chunk.length;
       if (unsyncedBytes < STRETCH_BYTES) continue;
@@ -163,7 +163,7 @@ export async function* partsOf(
   };
   if (bytes === 0) return;
   let length = (await read(offset, PART_HEADER_BYTES)).readUInt32LE(0);
-  for (let at = offset + PART_HEADER_BYTES; at < end; ) {
+  for (let at = offset + PART_HEADER_BYTES; at < end;) {
     if (length === 0 || length > 2 * PART_BYTES || at + length > end)
       throw damagedImage('a memory is malformed');
     const isLast = at + length === end;

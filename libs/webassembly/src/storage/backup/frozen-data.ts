@@ -55,7 +55,7 @@ export class FrozenData implements ContentStore {
   readFrozen(content: number, position: number, target: Uint8Array): number {
     const saved = this.#saved.get(content);
     if (saved === undefined) return this.store.read(content, position, target);
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const at = position + done;
       const part = target.subarray(done, done + BLOCK_BYTES - (at % BLOCK_BYTES));
       const place = saved.get(Math.floor(at / BLOCK_BYTES));

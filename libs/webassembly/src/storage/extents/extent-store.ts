@@ -459,7 +459,7 @@ export class ExtentStore implements FileStore {
   /** A range of a file, extent by extent. `from` and `to` count from `position`. */
   *#pieces(position: number, length: number) {
     const { extentBytes } = this.geometry;
-    for (let from = 0; from < length; ) {
+    for (let from = 0; from < length;) {
       const offset = (position + from) % extentBytes;
       const to = Math.min(length, from + extentBytes - offset);
       yield { index: Math.floor((position + from) / extentBytes), offset, from, to };

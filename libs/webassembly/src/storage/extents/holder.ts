@@ -48,7 +48,7 @@ export class FolderHolder implements Holder {
     }
     const file = openSync(join(this.#folder, name), at === 0 ? 'wx' : 'r+', 0o600);
     try {
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(file, bytes, done, bytes.length - done, at + done);
     } finally {
       closeSync(file);

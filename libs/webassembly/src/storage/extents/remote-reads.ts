@@ -38,7 +38,7 @@ export class RemoteReads {
   read(extent: RemoteExtent, offset: number, target: Uint8Array, isLong: boolean): number {
     const { partBytes } = this.geometry;
     let result = OK;
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const number = Math.floor((offset + done) / partBytes);
       const from = offset + done - number * partBytes;
       const count = Math.min(target.length - done, partBytes - from);

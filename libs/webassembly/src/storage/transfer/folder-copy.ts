@@ -204,7 +204,7 @@ export class FolderCopy implements FileChanges {
       await this.#send(path, file, block * BLOCK_BYTES, Math.min(from, (block + 1) * BLOCK_BYTES), false);
     }
     let isSparse = false;
-    for (let at = from; at < size; ) {
+    for (let at = from; at < size;) {
       const end = Math.min(size, (Math.floor(at / BLOCK_BYTES) + PART_BLOCKS) * BLOCK_BYTES);
       isSparse = !(await this.#send(path, file, at, end, true)) || isSparse;
       at = end;

@@ -63,7 +63,7 @@ export class IncomingFolder {
     this.#claim(bytes.length);
     try {
       const file = this.#file(path);
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(file, bytes, done, bytes.length - done, offset + done);
     } catch (error) {
       throw isDiskFull(error) ? nodeDiskFull(error) : error;

@@ -46,7 +46,7 @@ export abstract class BufferedFiles {
 
   read(inode: number, position: number, target: Uint8Array): number {
     const file = this.file(inode);
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const at = position + done;
       const index = Math.floor(at / PAGE_BYTES);
       const offset = at - index * PAGE_BYTES;
@@ -89,7 +89,7 @@ export abstract class BufferedFiles {
       return this.health.status === OK ? EIO : this.health.status;
     this.changeCount++;
     this.dirtyFiles.add(file);
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = position + done;
       const index = Math.floor(at / PAGE_BYTES);
       const offset = at - index * PAGE_BYTES;
@@ -191,7 +191,7 @@ export abstract class BufferedFiles {
   #readUncached(file: CachedFile, position: number, target: Uint8Array): boolean {
     const overlay = this.overlays.get(file.inode);
     if (overlay === undefined) return this.data.read(file, position, target);
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const at = position + done;
       const index = Math.floor(at / PAGE_BYTES);
       const part = target.subarray(

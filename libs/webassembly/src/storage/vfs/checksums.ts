@@ -227,7 +227,7 @@ export class Checksums {
     const path = this.#path(content);
     withFile(this.host, path, this.host.sizeOf(path) < 0, (file) => {
       this.#stored.add(content);
-      for (let done = 0; done < bytes.length; ) done += this.host.write(file, [bytes.subarray(done)], done);
+      for (let done = 0; done < bytes.length;) done += this.host.write(file, [bytes.subarray(done)], done);
     });
   }
 

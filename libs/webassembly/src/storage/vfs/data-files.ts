@@ -112,7 +112,7 @@ export class DataFiles {
     this.unsynced.add(file.inode);
     const sums = this.checksums.of(file.inode);
     try {
-      for (let first = 0; first < pages.length; ) {
+      for (let first = 0; first < pages.length;) {
         let end = first + 1;
         while (
           end < pages.length &&
@@ -164,7 +164,7 @@ export class DataFiles {
     this.#closeFile(inode);
     const fd = this.#descriptor(inode);
     const start = index * PAGE_BYTES;
-    for (let done = 0; done < length; )
+    for (let done = 0; done < length;)
       done += this.host.write(fd, [page.subarray(done, length)], start + done);
     this.host.sync(fd);
     const size = this.host.size(fd);

@@ -116,7 +116,7 @@ export class Journal {
     this.#sequence = 0;
     const size = host.size(this.#fd);
     const bytes = Buffer.allocUnsafe(size);
-    for (let at = 0; at < size; ) {
+    for (let at = 0; at < size;) {
       const count = host.read(this.#fd, bytes, at, size - at, at);
       if (count === 0) throw this.#damaged(at, 'it became shorter while it was read');
       at += count;
@@ -174,7 +174,7 @@ export class Journal {
 
   /** Writes what was gathered. @throws the host's error; everything is still there for another try. */
   write(): void {
-    for (let done = 0; done < this.#filled; ) {
+    for (let done = 0; done < this.#filled;) {
       done += this.host.write(this.#fd, [this.#buffer.subarray(done, this.#filled)], this.#length + done);
     }
     this.#written = this.#sequence;
@@ -223,7 +223,7 @@ export class Journal {
       const bytes = Buffer.alloc(JOURNAL_BUFFER_BYTES + RECORD_HEADER_BYTES + MAX_RECORD_BYTES);
       let filled = header().copy(bytes);
       const flush = (): void => {
-        for (let done = 0; done < filled; )
+        for (let done = 0; done < filled;)
           done += host.write(fd, [bytes.subarray(done, filled)], length + done);
         length += filled;
         filled = 0;

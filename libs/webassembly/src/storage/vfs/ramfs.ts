@@ -15,7 +15,7 @@ export class RamContent implements ContentStore {
   readonly blocks = new Map<number, Uint8Array>();
 
   read(_content: number, position: number, target: Uint8Array): number {
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const offset = (position + done) % BLOCK_BYTES;
       const count = Math.min(BLOCK_BYTES - offset, target.length - done);
       const block = this.blocks.get(position + done - offset);
@@ -27,7 +27,7 @@ export class RamContent implements ContentStore {
   }
 
   write(_content: number, position: number, bytes: Uint8Array): number {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const offset = (position + done) % BLOCK_BYTES;
       const start = position + done - offset;
       if (!this.blocks.has(start)) this.blocks.set(start, new Uint8Array(BLOCK_BYTES));

@@ -44,7 +44,7 @@ export function nameOf(process: ProcessFiles, directory: number, path: string): 
   );
   const { filp, preopenName } = process.find(directory, 0) as Descriptor;
   let name = preopenName === null ? undefined : decoder.decode(preopenName);
-  for (let inode = filp.inode; name === undefined; ) {
+  for (let inode = filp.inode; name === undefined;) {
     name = named.get(inode);
     const { parent } = inode;
     if (name !== undefined || parent === null || parent === inode) break;

@@ -42,7 +42,7 @@ function periodsOf(timeZone: string): string {
   const offsetAt = namer(timeZone, 'en', 'longOffset');
   const namers = LOCALES.map((locale) => namer(timeZone, locale, 'short'));
   let table = '';
-  for (let start = FIRST; start < LAST; ) {
+  for (let start = FIRST; start < LAST;) {
     const end = nextChange(offsetAt, start);
     const offset = offsetAt(start).slice('GMT'.length) || '+00:00';
     const [hours = 0, minutes = 0, seconds = 0] = offset.slice(1).split(':').map(Number);

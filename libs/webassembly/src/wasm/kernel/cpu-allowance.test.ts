@@ -22,7 +22,7 @@ function second(limit: number, isAsked: boolean): { calls: number; guestMs: numb
   let guestsAt = 0;
   let callAt = isAsked ? 0 : Number.POSITIVE_INFINITY;
   const use = (ms: number): void => {
-    for (let rest = ms; rest > 0; ) {
+    for (let rest = ms; rest > 0;) {
       if (now >= periodEnds) {
         periodEnds += PERIOD_MS * Math.ceil((now - periodEnds + 1e-9) / PERIOD_MS);
         left = limit * PERIOD_MS;

@@ -84,7 +84,7 @@ export class WriteWatch {
     this.tracker.collect();
     const blocks: number[] = [];
     const isWritten = Buffer.from(this.#isWritten.buffer);
-    for (let block = -1; blocks.length < this.#count; ) {
+    for (let block = -1; blocks.length < this.#count;) {
       block = isWritten[block + 1] === 1 ? block + 1 : isWritten.indexOf(1, block + 1);
       isWritten[block] = 0;
       blocks.push(block);

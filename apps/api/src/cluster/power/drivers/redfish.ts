@@ -35,13 +35,7 @@ const MAX_BUSY_WAIT_S = 10;
 
 type Resource = Record<string, unknown>;
 type ResetType =
-  | 'On'
-  | 'ForceOn'
-  | 'GracefulShutdown'
-  | 'PushPowerButton'
-  | 'ForceOff'
-  | 'PowerCycle'
-  | 'ForceRestart';
+  'On' | 'ForceOn' | 'GracefulShutdown' | 'PushPowerButton' | 'ForceOff' | 'PowerCycle' | 'ForceRestart';
 
 /** What is asked for, and by which of the resets that a service may offer; the first that it allows is taken. */
 const RESETS: Readonly<Record<'on' | 'gently' | 'at-once' | 'cycle', readonly ResetType[]>> = {

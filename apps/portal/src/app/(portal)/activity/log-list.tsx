@@ -88,7 +88,7 @@ export function LogList<Row extends { id: string }>({
   /** The whole log, or no file. */
   const exportAll = async () => {
     const found: ReturnType<typeof columns>[] = [];
-    for (let after: string | null | undefined; after !== null; ) {
+    for (let after: string | null | undefined; after !== null;) {
       const page = await client.query(
         query,
         { first: EXPORT_PAGE, after },

@@ -11,14 +11,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import type { Person } from './person-menu';
 
 export type PeopleAction =
-  | 'group'
-  | 'expire'
-  | 'restrict'
-  | 'unrestrict'
-  | 'allowLink'
-  | 'enable'
-  | 'disable'
-  | 'remove';
+  'group' | 'expire' | 'restrict' | 'unrestrict' | 'allowLink' | 'enable' | 'disable' | 'remove';
 
 export function PeopleBulkDialog({
   action,

@@ -30,8 +30,7 @@ import { softwareOf } from './software-input';
 
 type Environment = Gql.EnvironmentFieldsFragment;
 type Asked =
-  | { action: 'build'; environment?: Environment }
-  | { action: 'repair' | 'delete'; environment: Environment };
+  { action: 'build'; environment?: Environment } | { action: 'repair' | 'delete'; environment: Environment };
 
 const REFRESH_MS = 10_000;
 

@@ -33,8 +33,7 @@ const ImportDrvmsDialog = dynamic(
 );
 
 type Asked =
-  | { about: 'edit'; template: Template | null }
-  | { about: 'use' | 'import' | 'delete'; template: Template };
+  { about: 'edit'; template: Template | null } | { about: 'use' | 'import' | 'delete'; template: Template };
 
 export function TemplatesScreen() {
   const t = useTranslations('templates');

@@ -48,7 +48,7 @@ export const isCd = (head: Buffer): boolean => hasText(head, ISO_DESCRIPTOR, '\x
 
 /** Whether the first file of a tar archive belongs to a virtual machine, and not to a root file system. */
 export function isMachineArchive(head: Buffer): boolean {
-  for (let at = 0; at + SECTOR <= head.length && isTar(head.subarray(at)); ) {
+  for (let at = 0; at + SECTOR <= head.length && isTar(head.subarray(at));) {
     const name = head.toString('latin1', at, at + 100).split('\0')[0]!;
     if (/^(\.\/)?(bin|boot|etc|usr|opt|var|home|root|srv)(\/|$)/.test(name)) return false;
     if (/[\0S0]/.test(head.toString('latin1', at + 156, at + 157)) && !/(^|\/)\._/.test(name))

@@ -39,7 +39,7 @@ export function recordsOf(
   trailingBytesOf: (entry: Message) => number = () => 0,
 ): { entry: Message; bytes: Buffer }[] {
   const records: { entry: Message; bytes: Buffer }[] = [];
-  for (let at = MAGIC_BYTES; at < table.length; ) {
+  for (let at = MAGIC_BYTES; at < table.length;) {
     const length = table.readUInt32LE(at);
     const entry = fieldsOf(slice(table, at + 4, length));
     const bytes = slice(table, at, 4 + length + trailingBytesOf(entry));

@@ -30,7 +30,7 @@ export async function outputOf(
 export async function taskOutputOf({ log }: Task): Promise<JobOutput> {
   const { end } = log;
   const pieces: Uint8Array[] = [];
-  for (let offset = Math.max(0, end - MAX_BYTES); offset < end; ) {
+  for (let offset = Math.max(0, end - MAX_BYTES); offset < end;) {
     const chunks = await log.read(offset);
     if (chunks.length === 0) break;
     pieces.push(...chunks.map(({ bytes }) => bytes));

@@ -61,7 +61,7 @@ export class FailingHost implements HostFiles {
           if (isKept('bytes')) file.durable = changed(file.durable, change);
           continue;
         }
-        for (let from = 0; from < change.bytes.length; ) {
+        for (let from = 0; from < change.bytes.length;) {
           const at = change.at + from;
           const to = Math.min(change.bytes.length, from + SECTOR_BYTES - (at % SECTOR_BYTES));
           if (isKept('bytes'))

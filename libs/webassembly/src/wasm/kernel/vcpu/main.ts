@@ -75,7 +75,7 @@ class Vcpu implements Clocks {
 
   serve(): never {
     const readMail = () => this.#readMail();
-    for (let state: State = State.idle; ; ) {
+    for (let state: State = State.idle; ;) {
       this.#fields[Field.threadCpuMs] = threadCpuMs();
       this.#mailbox.yieldToKernel(state, readMail);
       readMail();

@@ -14,9 +14,7 @@ import { HandOutDialog, urlOf } from './file-dialogs';
 const REFRESH_MS = 5_000;
 
 type Asked =
-  | { about: 'new' }
-  | { about: 'show' | 'delete'; name: string }
-  | { about: 'handOut'; path: string };
+  { about: 'new' } | { about: 'show' | 'delete'; name: string } | { about: 'handOut'; path: string };
 
 export function AssignmentsPanel({
   course,

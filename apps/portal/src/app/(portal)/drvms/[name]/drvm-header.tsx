@@ -14,14 +14,7 @@ import classes from './drvm-header.module.css';
 import { ProtectionLine } from './protection-line';
 
 export type DrvmTab =
-  | 'overview'
-  | 'console'
-  | 'screen'
-  | 'files'
-  | 'jobs'
-  | 'runs'
-  | 'backups'
-  | 'configuration';
+  'overview' | 'console' | 'screen' | 'files' | 'jobs' | 'runs' | 'backups' | 'configuration';
 
 const DrvmActions = dynamic(() => import('./drvm-actions').then((loaded) => loaded.DrvmActions), {
   ssr: false,

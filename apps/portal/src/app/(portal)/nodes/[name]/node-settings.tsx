@@ -27,15 +27,7 @@ import { editsOf } from '@/parts/use-edits';
 import { PowerDialog } from './power-dialog';
 
 export type NodeSetting =
-  | 'cordon'
-  | 'uncordon'
-  | 'labels'
-  | 'taints'
-  | 'traits'
-  | 'inventory'
-  | 'power'
-  | 'testPower'
-  | 'lost';
+  'cordon' | 'uncordon' | 'labels' | 'taints' | 'traits' | 'inventory' | 'power' | 'testPower' | 'lost';
 
 interface Props {
   node: string;
