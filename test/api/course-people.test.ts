@@ -183,6 +183,7 @@ describe('a roster', () => {
       ['lp@u.example|Paz, Lía'],
     ],
     ['Legajo;Alumno;E-mail\n7;PAZ, LÍA;"lp@u.example, lia@m.example"', ['lp@u.example|PAZ, LÍA']],
+    ['Legajo;Alumno;Nota\n7001;PAZ, LÍA;8\nTotal;;8', ['7001|PAZ, LÍA']],
     ['Legajo;Apellido y Nombre;DNI\n7001;PAZ, LÍA;1', ['7001|PAZ, LÍA']],
     [
       'Correo,Rol\na@u.example,Profesor\nb@u.example,Ayudante\nc@u.example,Alumno',

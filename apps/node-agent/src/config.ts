@@ -212,7 +212,8 @@ export function parseConfig(args: readonly string[], environment: NodeJS.Process
 
 function validSettingsIn(path: string): GivenSettings {
   const schemas: Record<string, z.ZodType> = Settings.shape;
-  const settings = decodeText(readFileSync(path))
+  const bytes = readFileSync(path);
+  const settings = valueOr(() => decodeText(bytes), bytes.toString())
     .split(/[\r\n]/)
     .flatMap((line) => valueOr(() => Object.entries(new SettingsFile(path, line, NAMES).values), []));
   return Object.fromEntries(settings.filter(([name, value]) => schemas[name]?.safeParse(value).success));

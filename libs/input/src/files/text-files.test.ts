@@ -28,9 +28,20 @@ test.each([
     expect(decodeText(bytes)).toBe(text);
 });
 
+test.each([
+  ['a line of each', ['name\r\n', TEXT, windows], 2, 3],
+  ['Windows-1252 first', [windows, windows, 'Peña'], 3, 1],
+  ['nearly all UTF-8', [TEXT.repeat(50), windows], 1, 51],
+  ['nearly all Windows-1252', [...Array(50).fill(windows), TEXT], 51, 1],
+  ['ASCII after a byte-order mark', ['\uFEFFname\rana\r', windows], 1, 3],
+])('a file that mixes encodings is refused with its lines: %s', (_, parts, valid, invalid) => {
+  expect(() => decodeText(Buffer.concat(parts.map((part) => Buffer.from(part))))).toThrow(
+    `line ${valid} is UTF-8, and line ${invalid} is not`,
+  );
+});
+
 test('binary data and damaged Unicode are refused', () => {
-  const damaged = Buffer.concat([Buffer.from(TEXT.repeat(10)), Buffer.from([0xf1, 0x0a])]);
-  expect(() => decodeText(damaged)).toThrow('damaged');
+  expect(() => decodeText(utf16(`\uFEFF${TEXT}\ud800${TEXT}`))).toThrow('damaged');
   expect(() => decodeText(Buffer.from([0x89, 0x50, 0x4e, 0, 0]))).toThrow('not text');
 });
 

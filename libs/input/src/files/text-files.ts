@@ -1,3 +1,4 @@
+import { isAscii, isUtf8 } from 'node:buffer';
 import { msg } from '@drvs/contracts/localizable';
 import { analyse } from 'chardet';
 import { InputError } from '../input-error.js';
@@ -12,6 +13,7 @@ const PADDING = Buffer.from('\n\n');
 export function decodeText(bytes: Uint8Array): string {
   // Its ranking of 8-bit encodings needs more text than a list of names has, and only one of them is supported.
   const unicode = analyse(Buffer.concat([bytes, PADDING])).find(({ name }) => /^UTF-(8|16)/.test(name));
+  if (!unicode?.name.startsWith('UTF-16') && !isUtf8(bytes)) requireOneEncoding(bytes);
   const decoder = new TextDecoder(unicode?.name ?? 'windows-1252', { fatal: true });
   let text: string;
   try {
@@ -22,6 +24,23 @@ export function decodeText(bytes: Uint8Array): string {
   }
   if (text.includes('\0')) throw notText();
   return text.replace(/^\uFEFF+/, '');
+}
+
+/** Either decoder would garble some lines of a file that two programs have written. @param bytes not valid UTF-8 */
+function requireOneEncoding(bytes: Uint8Array): void {
+  if (bytes.includes(0)) throw notText();
+  const lines = Buffer.from(bytes)
+    .toString('latin1')
+    .split(/\r\n|\r|\n/)
+    .map((line) => Buffer.from(line, 'latin1'));
+  const valid = lines.findIndex((line) => isUtf8(line) && !isAscii(line)) + 1;
+  if (valid === 0) return;
+  const invalid = lines.findIndex((line) => !isUtf8(line)) + 1;
+  throw new InputError(
+    'UnreadableFile',
+    msg`the file mixes encodings: line ${valid} is UTF-8, and line ${invalid} is not`,
+    msg`Open it as UTF-8, retype the damaged characters from line ${invalid} on, and save it as UTF-8.`,
+  );
 }
 
 const notText = (): InputError =>

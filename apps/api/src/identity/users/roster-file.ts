@@ -43,6 +43,8 @@ const STAFF_WORDS = [
 /** Canvas adds these to a gradebook. */
 const NO_PERSON =
   /^(points possible|puntos posibles|student, test|test student|(de )?prueba, estudiante( de)?)$/i;
+/** The label of a spreadsheet's summary row, which is also a valid user name. */
+const SUMMARY = /^((sub)?total(e?s)?|average|promedio)$/i;
 const TEAM_WORD = /^(team|equipo|group|grupo)\b/i;
 
 export async function readRoster(
@@ -51,11 +53,16 @@ export async function readRoster(
 ): Promise<{ entries: RosterEntry[]; notices: Localizable[]; headers: string[] }> {
   const { rows, noticeTexts: notices, headers } = await readRosterTable(file, options);
   const entries = rows.flatMap((row) => {
-    if (!NO_PERSON.test(row.cells.student?.text ?? '')) return entryOf(row, options);
+    if (isPerson(row)) return entryOf(row, options);
     notices.push(msg`line ${row.line} is not a person, and is left out`);
     return [];
   });
   return { entries, notices, headers };
+}
+
+function isPerson({ cells }: TableRow<RosterColumn>): boolean {
+  if (NO_PERSON.test(cells.student?.text ?? '')) return false;
+  return !(Object.keys(cells).length === 1 && SUMMARY.test(cells.username?.text ?? ''));
 }
 
 /** Moodle lists all of a person's groups in one cell. If just one of them is named as a team, that is the team. */
