@@ -1,7 +1,7 @@
 /** The Debian packages, unpacked into a folder. The scripts in test/vm install them under systemd. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -86,6 +86,12 @@ describe('the configuration files', () => {
     const DRVS_AGENT_CONFIG = await fileWith(
       'DRVS_OFER_CPU=1\nDRVS_API_URL=http://h\nDRVS_DATA=/d\nDRVS_PORTS=x',
     );
+    expect(parseConfig(['stop-containers'], { DRVS_AGENT_CONFIG })).toMatchObject({ data: '/d' });
+  });
+
+  test('do not keep containers from being stopped by mixed encodings', async () => {
+    const DRVS_AGENT_CONFIG = await fileWith('# Física\nDRVS_API_URL=http://h\nDRVS_DATA=/d\n');
+    await appendFile(DRVS_AGENT_CONFIG, '# año\n', 'latin1');
     expect(parseConfig(['stop-containers'], { DRVS_AGENT_CONFIG })).toMatchObject({ data: '/d' });
   });
 
