@@ -354,6 +354,7 @@ export class AgentPeer {
       index,
       state: state === 'running' ? running : 'starting',
       detail: missing.map(({ nodeName }) => `no link to ${nodeName}`).join('; '),
+      lacksOnlyLinks: missing.length > 0,
       resumeRefusal: this.resumeRefusal,
       resumeLoss: this.resumeLoss,
       incarnation: this.incarnation,

@@ -64,7 +64,7 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
   'libs/dvos/src/linux/jobs/accounting/budgets.ts': ['detail'],
   'libs/dvos/src/linux/jobs/running/callers.ts': ['this.runs.stop'],
   'libs/dvos/src/linux/jobs/commands/job-control.ts': ['runs.stop'],
-  'libs/dvos/src/linux/jobs/records/job-record.ts': ['RECALL'],
+  'libs/dvos/src/linux/jobs/records/save-reason.ts': ['RECALL'],
   'libs/dvos/src/linux/jobs/scheduling/prospects.ts': ['detail'],
   'libs/dvos/src/linux/jobs/running/runs.ts': ['this.stop'],
   'libs/dvos/src/linux/jobs/scheduling/scheduling.ts': [

@@ -49,6 +49,8 @@ export const StatusMethods = {
       state: z.enum(['starting', 'running', 'degraded', 'stopping']),
       /** Why it is not `running`. */
       detail: z.string(),
+      /** A link is down, and it has no other problem. Release 0.5.0 does not send it. */
+      lacksOnlyLinks: z.boolean().optional(),
       /** It serves although it is degraded: a file is damaged, or the disk is full. */
       isReady: z.boolean().optional(),
       /** Requests that it is serving or forwarding, without those that wait for a program. Absent if there are none. */
@@ -109,3 +111,13 @@ export const StatusMethods = {
     }),
   },
 } as const satisfies ContainerContracts;
+
+/** A container of release 0.5.0 lists one problem per missing link in `detail`. That case can go when no rolling upgrade starts there. */
+export function lacksOnlyLinks(status: {
+  lacksOnlyLinks?: boolean;
+  detail: string;
+  links: readonly { state: string }[];
+}): boolean {
+  const missing = status.links.filter(({ state }) => state === 'down');
+  return status.lacksOnlyLinks ?? status.detail.split('; ').length === missing.length;
+}

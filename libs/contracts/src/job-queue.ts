@@ -343,7 +343,7 @@ export const JobMethods = {
    */
   'job.save': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
-    params: z.object({ job: z.int(), reason: z.string().max(500) }),
+    params: z.object({ job: z.int(), reason: z.string().max(500), reasonText: LocalizableView.optional() }),
     result: z.object({ bytes: z.number() }),
   },
   /** The jobs that `job.save` saved and that do not run again yet. */

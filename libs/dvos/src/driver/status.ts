@@ -9,6 +9,7 @@ type CommonStatus = Pick<
   | 'index'
   | 'state'
   | 'detail'
+  | 'lacksOnlyLinks'
   | 'isReady'
   | 'incarnation'
   | 'osPid'
@@ -34,8 +35,9 @@ export function commonStatus(
   problems: Problems,
 ): CommonStatus {
   const peers = spec.peers.filter(({ index }) => index !== spec.index);
+  const unlinked = peers.filter(({ index }) => !transport.isUp(index));
   const blocking = [
-    ...peers.filter(({ index }) => !transport.isUp(index)).map(({ nodeName }) => `no link to ${nodeName}`),
+    ...unlinked.map(({ nodeName }) => `no link to ${nodeName}`),
     ...problems.blocking.filter((problem) => problem !== null),
   ];
   const all = [...blocking, ...problems.other.filter((problem) => problem !== null)];
@@ -45,6 +47,7 @@ export function commonStatus(
     index: spec.index,
     state: state === 'running' && all.length > 0 ? 'degraded' : state,
     detail: all.join('; '),
+    lacksOnlyLinks: unlinked.length > 0 && all.length === unlinked.length,
     isReady: state === 'running' && blocking.length === 0,
     incarnation,
     osPid: process.pid,

@@ -1,6 +1,6 @@
 /** The job queue for the API. */
 
-import { msg } from '@drvs/contracts';
+import { msg, reviveMessage } from '@drvs/contracts';
 import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
@@ -121,9 +121,10 @@ export function jobMethods(
       return {};
     },
     'job.planDrain': (params) => planDrain(deps, params),
-    async 'job.save'({ job: id, reason }) {
+    async 'job.save'({ job: id, reason, reasonText }) {
       const job = table.find(id);
-      return { bytes: job ? await deps.saves.save(job, reason) : 0 };
+      const text = reviveMessage(reason, reasonText);
+      return { bytes: job ? await deps.saves.save(job, { cause: 'drain', text }) : 0 };
     },
     'job.saved': () => deps.saves.list(),
   };

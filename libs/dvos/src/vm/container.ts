@@ -39,6 +39,7 @@ function vmKind(
       return {
         ...status,
         state: status.state === 'running' && troubles.length > 0 ? 'degraded' : status.state,
+        lacksOnlyLinks: status.lacksOnlyLinks && troubles.length === 0,
         detail: [status.detail, ...troubles].filter(Boolean).join('; '),
         isReady: status.isReady && isReady,
         resumeRefusal: refusal,

@@ -7,7 +7,14 @@
  * In a `linux` DRVM, the job queue makes the plan. The other kinds have no queue, and use `spreadProcesses`.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, type JobDrainPlan, type ProcessRow } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type JobDrainPlan,
+  msg,
+  type ProcessRow,
+  textFields,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { primarySliceOf } from '../model/primary-slice.js';
@@ -225,7 +232,7 @@ export class SliceEmptier {
         nodeId,
         drvmId,
         'job.save',
-        { job, reason: `the maintenance of ${node}` },
+        { job, ...textFields('reason', msg`the maintenance of ${node}`) },
         options,
       );
       return undefined;

@@ -1,5 +1,6 @@
 /** A DRVM with replicas starts without a minority of its nodes; those join it later without restarting it. */
 
+import { lacksOnlyLinks } from '@drvs/contracts';
 import type { ContainerResult } from '../../cluster/agents/agent-link.js';
 import { isDown, untilGivenUp } from '../../cluster/nodes/while-up.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
@@ -83,11 +84,11 @@ export async function includeReturned(
 /** The container has a primary, and lacks nothing but its links to the nodes that were left out. */
 export function servesWithoutThem(
   context: OperationContext,
-  { links, detail, home }: ContainerResult<'container.status'>,
+  status: ContainerResult<'container.status'>,
 ): boolean {
-  const missing = links.filter(({ state }) => state === 'down');
+  const missing = status.links.filter(({ state }) => state === 'down');
   return (
-    detail.split('; ').length === missing.length &&
-    missing.every(({ index }) => index !== home.index && isLeftOut(context, index))
+    lacksOnlyLinks(status) &&
+    missing.every(({ index }) => index !== status.home.index && isLeftOut(context, index))
   );
 }

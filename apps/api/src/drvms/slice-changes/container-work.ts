@@ -7,6 +7,7 @@ import {
   capabilitiesOf,
   containerVersionOf,
   DrvsError,
+  lacksOnlyLinks,
   msg,
   type ProcessRow,
   type ResourceAmounts,
@@ -246,12 +247,10 @@ export class ContainerWork implements DrvmAccess {
   /** A peer on a node that is lost is never reached: nobody is to wait for it, least of all who comes in its place. */
   async #missesOnlyWhoIsDown(
     drvm: SpecifiedDrvm,
-    { links, detail }: ContainerResult<'container.status'>,
+    status: ContainerResult<'container.status'>,
   ): Promise<boolean> {
-    const missing = links.filter(({ state }) => state === 'down');
-    // Of each link that is missing one thing is said; more is another trouble.
-    if (missing.length === 0 || detail.split('; ').length > missing.length) return false;
-    for (const { index } of missing) {
+    if (!lacksOnlyLinks(status)) return false;
+    for (const { index } of status.links.filter(({ state }) => state === 'down')) {
       const peer = drvm.slices.find((slice) => slice.index === index);
       if (index === drvm.homeIndex || (peer && !(await isDown(this.database, peer.nodeId)))) return false;
     }

@@ -1,7 +1,7 @@
 /** Saves running jobs, for a drain or at their time limit. job-resume.ts continues them. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, msg, type SavedJob } from '@drvs/contracts';
+import { DrvsError, msg, reviveMessage, type SavedJob, textFields } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../../driver/log-failure.js';
 import type { Task } from '../../../supervisor/primary/task.js';
@@ -11,6 +11,7 @@ import { recordMove } from '../accounting/job-profile.js';
 import type { JobDeps } from '../job-deps.js';
 import { setDetail } from '../records/job-detail.js';
 import { elapsedMsOf, holdForOwner, isDisplaced, isSaved, type Job } from '../records/job-record.js';
+import type { SaveReason } from '../records/save-reason.js';
 import { charge, type EndDeps } from '../running/job-end.js';
 import { allTasksOf, measure } from '../running/job-tasks.js';
 
@@ -78,7 +79,7 @@ export class JobSaves {
    * @returns the size of its checkpoints; 0 if it has ended or not started
    * @throws DrvsError, and then the job runs on
    */
-  save(job: Job, reason?: string): Promise<number> {
+  save(job: Job, reason?: SaveReason): Promise<number> {
     const saving =
       this.#saving.get(job) ??
       this.deps.whileUnderWay(() => this.#save(job, reason)).finally(() => this.#saving.delete(job));
@@ -86,7 +87,7 @@ export class JobSaves {
     return saving;
   }
 
-  async #save(job: Job, reason: string | undefined): Promise<number> {
+  async #save(job: Job, reason: SaveReason | undefined): Promise<number> {
     const { deps } = this;
     const isSettled = (): boolean =>
       !deps.jobs.isBusy(job) && (job.state !== 'RUNNING' || allTasksOf(deps, job).every(isSteady));
@@ -109,7 +110,7 @@ export class JobSaves {
     }
   }
 
-  async #attempt(job: Job, tasks: readonly Task[], reason: string | undefined): Promise<void> {
+  async #attempt(job: Job, tasks: readonly Task[], reason: SaveReason | undefined): Promise<void> {
     const { deps } = this;
     const requireWanted = (): void => {
       if (deps.isStopping()) throw new DrvsError('StateConflict', 'the DRVM is stopping');
@@ -118,7 +119,10 @@ export class JobSaves {
       if (tie) throw new DrvsError('StateConflict', tie);
     };
     requireWanted();
-    job.run!.save = { reason, nodes: [...new Set(tasks.map(({ record }) => record.node))] };
+    job.run!.save = {
+      ...(reason && { cause: reason.cause, ...textFields('reason', reason.text) }),
+      nodes: [...new Set(tasks.map(({ record }) => record.node))],
+    };
     await deps.jobs.table.save(job);
     if (!tasks.every(isSteady)) throw unsettled();
     const absent = tasks.find(({ index }) => !deps.nodes.hasJoined(index));
@@ -199,7 +203,7 @@ export async function commitSave(
 /** Puts a job whose tasks are saved back into the queue. At its time limit it is charged, and gets its time anew. */
 export function queueSaved(deps: EndDeps, job: Job): void {
   const run = job.run!;
-  const reason = run.save?.reason;
+  const { reason, reasonText } = run.save ?? {};
   measure(deps, job);
   recordMove(run, elapsedMsOf(job), run.parts[0]!.node);
   Object.assign(job, { state: 'PENDING', pid: run.parts[0]!.pid });
@@ -211,7 +215,7 @@ export function queueSaved(deps: EndDeps, job: Job): void {
     job,
     reason === undefined
       ? 'it was saved at its time limit, to continue from there'
-      : msg`it was saved for ${reason}, to continue from there`,
+      : msg`it was saved for ${reviveMessage(reason, reasonText)}, to continue from there`,
   );
   deps.jobs.table.saveLater(job);
 }

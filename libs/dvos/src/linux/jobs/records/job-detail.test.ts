@@ -1,7 +1,7 @@
 import { msg } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
 import { setDetail, storedDetailOf } from './job-detail.js';
-import { Job } from './job-record.js';
+import { isDisplaced, isRecalled, Job } from './job-record.js';
 
 const stored = (fields: object): Job =>
   Job.parse(JSON.parse(JSON.stringify({ id: 1, submission: 1, state: 'PENDING', name: 'fit', ...fields })));
@@ -23,4 +23,27 @@ test('a detail keeps its id and code when it is stored, and the next detail repl
   expect(storedDetailOf(stored(job))).toMatchObject({ id: 'requeued by {0}', values: ['ana'] });
   setDetail(job, 'its dependency cannot be met');
   expect(stored(job)).toEqual(stored({ detail: 'its dependency cannot be met' }));
+});
+
+test.each([
+  [{ reason: 'the recall of its borrowed memory' }, true, false],
+  [{ reason: 'the maintenance of n1' }, false, true],
+  [{}, false, false],
+  [{ reason: 'other words', cause: 'recall' }, true, false],
+])('a job that was saved with %j is recalled: %s, and displaced: %s', (reason, recalled, displaced) => {
+  const save = { ...reason, nodes: ['n1'], checkpoints: {} };
+  const job = stored({
+    run: {
+      key: 'k',
+      startedAt: 0,
+      parts: [],
+      pausedMs: 0,
+      steps: [],
+      nextStep: 0,
+      cpuMs: 0,
+      peakBytes: 0,
+      save,
+    },
+  });
+  expect([isRecalled(job), isDisplaced(job)]).toEqual([recalled, displaced]);
 });

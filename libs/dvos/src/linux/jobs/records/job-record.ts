@@ -12,6 +12,7 @@ import {
 } from '@drvs/contracts';
 import { z } from 'zod';
 import { type DetailCode, JobDetail, setDetail, withDetailCode } from './job-detail.js';
+import { StoredSaveReason, withSaveCause } from './save-reason.js';
 
 /** What one `sbatch` has asked for. The jobs of an array share it. */
 export const Submission = z.object({
@@ -149,18 +150,16 @@ const Run = z.object({
   /** The time that had elapsed when it was last saved at its time limit. Its limit counts from there. */
   savedAtMs: z.number().optional(),
   /** Its latest save, from before that begins. */
-  save: z
-    .object({
-      /** Absent at its time limit. */
-      reason: z.string().optional(),
-      /** Where it ran. */
-      nodes: z.array(z.string()),
-      /** By pid, while it is saved. A new primary corrects the tasks' records from this. */
-      checkpoints: z.record(z.string(), z.uuid()).optional(),
-      bytes: z.number().optional(),
-      /** It was held because it could not be resumed. */
-      hasFailed: z.boolean().optional(),
-    })
+  save: StoredSaveReason.extend({
+    /** Where it ran. */
+    nodes: z.array(z.string()),
+    /** By pid, while it is saved. A new primary corrects the tasks' records from this. */
+    checkpoints: z.record(z.string(), z.uuid()).optional(),
+    bytes: z.number().optional(),
+    /** It was held because it could not be resumed. */
+    hasFailed: z.boolean().optional(),
+  })
+    .overwrite(withSaveCause)
     .optional(),
   /** Sent while it was saved, and not yet delivered. */
   pendingSignals: z
@@ -229,16 +228,14 @@ export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
 export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || state === 'COMPLETING';
 /** It waits in the queue, to continue from its checkpoints. */
 export const isSaved = ({ state, run }: Job): boolean => state === 'PENDING' && run !== undefined;
-/** The reason of a save that returns a loan. */
-export const RECALL = 'the recall of its borrowed memory';
 /** The detail of a job that was not saved before its loan ended. */
 export const requeuedAtRecall = (why: Localizable): Localizable =>
   msg`requeued at the recall of its borrowed memory: ${why}`;
-export const isRecalled = (job: Job): boolean => isSaved(job) && job.run!.save?.reason === RECALL;
+export const isRecalled = (job: Job): boolean => isSaved(job) && job.run!.save?.cause === 'recall';
 export const qosOf = ({ isPreemptible }: Submission): string => (isPreemptible ? PREEMPTIBLE_QOS : 'normal');
 /** A drain has saved it, and it does not run again yet. */
 export const isDisplaced = ({ run }: Job): boolean =>
-  (run?.save?.reason ?? RECALL) !== RECALL && run!.save!.checkpoints !== undefined && !run!.stop;
+  run?.save?.cause === 'drain' && run.save.checkpoints !== undefined && !run.stop;
 export const isStopped = ({ state, run }: Job): boolean =>
   state === 'RUNNING' && (run!.isBraked ?? run!.isHalted) === true;
 /** Accounting keeps RUNNING for a stopped job, as workflow tools take other states there for its end. */
