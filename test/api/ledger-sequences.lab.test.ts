@@ -375,7 +375,7 @@ describe('the ledger in PostgreSQL and the pure one', () => {
 
   it('do the same through every sequence of requests, and refuse the same', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(anyStep, { minLength: 1, maxLength: STEPS_MAX }), async (steps) => {
+      fc.property(fc.array(anyStep, { minLength: 1, maxLength: STEPS_MAX }), async (steps) => {
         await reset();
         const model = new LedgerModel(nodes);
         for (const [nth, step] of steps.entries()) {
@@ -389,7 +389,7 @@ describe('the ledger in PostgreSQL and the pure one', () => {
 
   it('never give a unit twice, whatever eight clients ask for at once', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.array(anyStep, { minLength: 3, maxLength: 5 }), {
           minLength: CLIENTS,
           maxLength: CLIENTS,

@@ -124,8 +124,8 @@ describe('Errors in Spanish', () => {
     expect(inSpanish(DrvsError.fromBody({ ...body, message: 'it is gone' }))).toBe('it is gone');
   });
 
-  it("keep users' text as it is", () => {
-    fc.assert(
+  it("keep users' text as it is", async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(fc.string(), fc.constantFrom('running', '$& {0*}', 'there is no DRVM {0}')),
         (name) => {

@@ -24,9 +24,9 @@ test('a style lasts until it is reset', () => {
   ]);
 });
 
-test('no output grows, or shows an escape character', () => {
+test('no output grows, or shows an escape character', async () => {
   const unit = fc.constantFrom('\x1b[', '38;', '999999999', ...'\x1b]125;:?mAGK\r\n\bxñ');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, size: 'medium' }), (output) => {
       expect(shown(output).length).toBeLessThanOrEqual(output.length);
       expect(shown(output)).not.toContain('\x1b');

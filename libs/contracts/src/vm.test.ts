@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import * as fc from 'fast-check';
 import { layOutGuests, lenderChargeMiB, vmRoomMiB } from './vm.js';
 
-test('guests and their remote memory fit their slices, with the copies of a share apart', () => {
+test('guests and their remote memory fit their slices, with the copies of a share apart', async () => {
   const sizes = fc.array(fc.integer({ min: 1_024, max: 2_000_000 }), { minLength: 3, maxLength: 20 });
   const specs = fc.record({ guests: fc.constantFrom(1, 1, 2, 6), memoryReplicas: fc.constantFrom(1, 2) });
   const property = fc.property(sizes, specs, (slices, spec) => {
@@ -19,5 +19,5 @@ test('guests and their remote memory fit their slices, with the copies of a shar
     }
     expect(Math.min(...free)).toBeGreaterThanOrEqual(0);
   });
-  fc.assert(property, { seed: 34 });
+  await fc.assert(property, { seed: 34 });
 });

@@ -121,8 +121,8 @@ describe('amounts', () => {
   );
 });
 
-test('every amount is read as it was written, with either separator', () => {
-  fc.assert(
+test('every amount is read as it was written, with either separator', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1 << 24 }), fc.constantFrom('.', ','), (count, separator) => {
       expect(parseMemoryMiB(`${count}Mi`)).toBe(count);
       expect(parseCpu((count / 100).toFixed(2).replace('.', separator))).toBe(count / 100);
@@ -130,13 +130,13 @@ test('every amount is read as it was written, with either separator', () => {
   );
 });
 
-test('any text gives a positive amount or an InputError', () => {
+test('any text gives a positive amount or an InputError', async () => {
   const piece = fc.constantFrom(
     ...'0 1 9 000 99999999999999999999 . , - + e m M Gi b d h % é'.split(' '),
     ' ',
   );
   const parsers = [parseCpu, parseMemoryMiB, parseDiskGiB, parseNetworkMbps, parseDurationSeconds];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: piece, maxLength: 6 }), fc.constantFrom(...parsers), (text, parse) => {
       try {
         return parse(text) > 0 && parse(text) <= Number.MAX_SAFE_INTEGER;

@@ -103,9 +103,9 @@ test.each([
   expect(() => parseInstant(text)).toThrow(expect.objectContaining({ fault })),
 );
 
-test('every instant is read back from its ISO and HTTP forms', () => {
+test('every instant is read back from its ISO and HTTP forms', async () => {
   const dates = fc.date({ min: new Date('1000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
-  fc.assert(
+  await fc.assert(
     fc.property(dates, (date) => {
       expect(parseInstant(date.toISOString())).toEqual(date);
       expect(parseInstant(date.toUTCString()).getTime()).toBe(date.getTime() - date.getUTCMilliseconds());
@@ -113,12 +113,12 @@ test('every instant is read back from its ISO and HTTP forms', () => {
   );
 });
 
-test('any text gives an instant or an InputError', () => {
+test('any text gives an instant or an InputError', async () => {
   const piece = fc.constantFrom(
     ...'2027 0000 9999 0 07 12 31 24:00 8:30 - / . T Z +03 pm jul mar'.split(' '),
     ' ',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: piece, maxLength: 9 }), (text) => {
       try {
         return Number.isFinite(parseInstant(text).getTime());

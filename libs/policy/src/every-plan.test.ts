@@ -72,8 +72,8 @@ function promises(
   goal: (plan: Plan, after: ClusterSnapshot, input: PlanInput) => void,
   given: (input: PlanInput) => PlanInput = (input) => input,
 ): void {
-  it(`${name}: valid after every step, as predicted, the same for the same input, and empty when made again`, () => {
-    fc.assert(
+  it(`${name}: valid after every step, as predicted, the same for the same input, and empty when made again`, async () => {
+    await fc.assert(
       fc.property(anyInput.map(given), (input) => {
         const copy = JSON.stringify(input.snapshot);
         const made = plan(input);

@@ -214,7 +214,7 @@ function carryOut(state: ClusterState, step: Step, name: string): void {
 }
 
 describe('every sequence of requests', () => {
-  it('leaves a valid cluster after each of them, or is refused with a reason and changes nothing', () => {
+  it('leaves a valid cluster after each of them, or is refused with a reason and changes nothing', async () => {
     const anyCluster = fc.record({
       seed: fc.nat(),
       nodes: fc.integer({ min: 1, max: 8 }),
@@ -222,7 +222,7 @@ describe('every sequence of requests', () => {
       heat: fc.double({ min: 0, max: 1.5, noNaN: true }),
       hasOff: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(anyCluster, fc.array(anyStep, { minLength: 1, maxLength: MAX_STEPS }), (shape, steps) => {
         const cluster = randomCluster(shape);
         // Taints are written otherwise by placement; they have tests of their own.

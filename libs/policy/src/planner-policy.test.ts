@@ -15,13 +15,13 @@ describe('thresholds that are not set', () => {
     expect([coldUtilisation, targetUtilisation, hotUtilisation]).toEqual(expected);
   });
 
-  it('never contradict values that were valid with the defaults of 0.1.0', () => {
+  it('never contradict values that were valid with the defaults of 0.1.0', async () => {
     const share = fc.integer({ min: 0, max: 10_000 }).map((part) => part / 10_000);
     const stored = fc.record(
       { coldUtilisation: share, targetUtilisation: share, hotUtilisation: share },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(stored, (values) => {
         const { coldUtilisation = 0.45, targetUtilisation = 0.63, hotUtilisation = 0.81 } = values;
         fc.pre(coldUtilisation < targetUtilisation && targetUtilisation < hotUtilisation);

@@ -66,9 +66,9 @@ describe('plans over replicated DRVMs', () => {
     minLength: 4,
   });
 
-  it('never merge one below its replicas and a quorum, in any sequence of planners', () => {
+  it('never merge one below its replicas and a quorum, in any sequence of planners', async () => {
     let moves = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyCluster, anyActions, fc.integer({ min: 2, max: 4 }), (cluster, actions, replicas) => {
         const state = new ClusterState({
           ...cluster,
@@ -123,7 +123,7 @@ describe('a replicated DRVM', () => {
   const free = { cpuMilli: 8_000, memoryMiB: 16_384, diskGiB: 100, networkMbps: 0 };
   const names = [...'abcdefg'];
 
-  it('is resized exactly when enough nodes and disks remain', () => {
+  it('is resized exactly when enough nodes and disks remain', async () => {
     const nodes = names.map((id) => ({ id, name: id, free, capacity: free, closed: null }));
     const guaranteed = { cpuMilli: 1_000, memoryMiB: 1_024, diskGiB: 2, networkMbps: 0 };
     const slices = names.slice(0, 5).map((node) => ({
@@ -135,7 +135,7 @@ describe('a replicated DRVM', () => {
       processes: 0,
       isHome: node === 'a',
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 5 }),
         fc.integer({ min: 1, max: 7 }),
@@ -151,14 +151,14 @@ describe('a replicated DRVM', () => {
     );
   });
 
-  it('is created with disk on every node, under any policy', () => {
+  it('is created with disk on every node, under any policy', async () => {
     const step = { cpuMilli: 1, memoryMiB: 1, diskGiB: 1, networkMbps: 1 };
     const anyRequest = fc.record({
       policy: fc.constantFrom('pack', 'spread'),
       spreadOver: fc.constantFrom('node', 'rack'),
       total: fc.integer({ min: 3, max: 90 }).map((diskGiB) => ({ ...free, diskGiB })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(anyRequest, fc.subarray(names, { maxLength: 4 }), (request, full) => {
         const nodes = names.map((id) => ({
           id,

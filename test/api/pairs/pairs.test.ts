@@ -246,7 +246,10 @@ const ONCE_FAILED = [
   ['lent', 'a restore of the database of that moment'],
 ];
 const others = ALL.filter((pair) => !ONCE_FAILED.some((each) => String(each) === String(pair)));
-const sample = [...ONCE_FAILED, ...fc.sample(fc.constantFrom(...others), { numRuns: 1, unbiased: true })];
+const sample = [
+  ...ONCE_FAILED,
+  ...(await fc.sample(fc.constantFrom(...others), { numRuns: 1, unbiased: true })),
+];
 
 for (const [state, event] of scaled({ ci: sample, lab: ALL })) {
   const needsBackups = state === 'backing up' || event === 'a restore of files';

@@ -47,7 +47,7 @@ function log(text) {
 }
 
 /** One round per action. Five rounds have every fault among them. */
-function roundsOf(pass) {
+async function roundsOf(pass) {
   const chosen = DURATION_MS > 0 ? ACTIONS : SHORT_RUN;
   const shuffled = (steps) =>
     fc.shuffledSubarray(Object.keys(steps), { minLength: Object.keys(steps).length });
@@ -57,7 +57,7 @@ function roundsOf(pass) {
     role: fc.constantFrom('primary', 'primary', 'replica', 'any'),
     choice: fc.nat(1_000_000),
   });
-  const [[actions, faults, rounds]] = fc.sample(
+  const [[actions, faults, rounds]] = await fc.sample(
     fc.tuple(
       shuffled(chosen),
       shuffled(FAULTS),
@@ -222,7 +222,7 @@ async function run() {
   for (let pass = 0; pass === 0 || Date.now() < end; pass++) {
     const restoreDump = await site.dump();
     const enrolled = new Set();
-    for (const round of roundsOf(pass)) {
+    for (const round of await roundsOf(pass)) {
       if (DURATION_MS > 0 && Date.now() > end) break;
       const node = await nodeOf(round);
       log(

@@ -2,7 +2,7 @@
 import { GlobalWindow } from 'happy-dom';
 
 /** Node has these too, but its own do not know the DOM. */
-const REPLACED = ['navigator', 'FormData', 'Event', 'CustomEvent'];
+const REPLACED = ['navigator', 'FormData', 'Event', 'CustomEvent', 'localStorage', 'sessionStorage'];
 
 function namesOf(object: object): string[] {
   if (object === Object.prototype) return [];

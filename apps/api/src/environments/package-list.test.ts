@@ -256,9 +256,9 @@ https://conda.example/lab/noarch/bwa-1-0.tar.bz2
   });
 });
 
-it('a file with any insertion yields a clear error, or packages that the form for a change reads alike', () => {
+it('a file with any insertion yields a clear error, or packages that the form for a change reads alike', async () => {
   const inserted = fc.string({ unit: fc.constantFrom(...'-:=<>|&*![]{}#"\' \n\t/a1é\0;,\\'), maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(FROM_WINDOWS, REQUIREMENTS), fc.nat(), inserted, (file, number, text) => {
       const at = number % file.length;
       let specs: string[];

@@ -41,12 +41,12 @@ describe('places for operations', () => {
     expect(admit([op('1', 'a', ['n']), op('2', 'a', ['n'], true)], underWay, full)).toEqual(['2']);
   });
 
-  test('no limit is ever passed, and nothing waits that could begin', () => {
+  test('no limit is ever passed, and nothing waits that could begin', async () => {
     const tenant = fc.constantFrom('a', 'b', 'c', null);
     const nodes = fc.uniqueArray(fc.constantFrom<string>('n1', 'n2', 'n3'), { maxLength: 3 });
     const shape = fc.record({ tenantId: tenant, nodeIds: nodes });
     const limit = fc.integer({ min: 1, max: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(shape, { maxLength: 30 }),
         fc.record({ atOnce: limit, perTenant: limit, perNode: limit }),

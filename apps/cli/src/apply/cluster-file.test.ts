@@ -56,8 +56,8 @@ test.each([
   expect(() => read(text)).toThrow(message);
 });
 
-test('a damaged file is read, or refused with a message', () => {
-  fc.assert(
+test('a damaged file is read, or refused with a message', async () => {
+  await fc.assert(
     fc.property(fc.nat(SOUND.length), fc.nat(5), fc.string(), (at, cut, inserted) => {
       try {
         expect(read(SOUND.slice(0, at) + inserted + SOUND.slice(at + cut)).version).toBe(1);

@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { encodeFrame } from '@drvs/contracts';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { execute } from '../execute.js';
@@ -46,7 +47,7 @@ async function download(trees: Record<string, { kind: string }[]>, target: strin
     ...Object.keys(trees).map((path) => `aula:${path}/.`),
     target,
   ]);
-  return { code, stderr: String(stderr.read()) };
+  return { code, stderr: await text(stderr.end()) };
 }
 
 test('nothing is written through a link that the download has made', async () => {

@@ -44,17 +44,17 @@ describe.each([
   const someNames = fc.shuffledSubarray(NAMES);
   const RUNS = { seed: 16, numRuns: 300 };
 
-  test('the first of the names that collide is written, also when the download is repeated', () => {
+  test('the first of the names that collide is written, also when the download is repeated', async () => {
     const property = fc.property(someNames, (names) => {
       const firsts = names.filter((name) => names.find((other) => keyOf(other) === keyOf(name)) === name);
       const folder: Folder = new Map();
       expect(download(folder, names)).toEqual(firsts);
       expect(download(folder, names)).toEqual(firsts);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  test('a file of another name is never replaced', () => {
+  test('a file of another name is never replaced', async () => {
     const spelling = mayDecompose ? decomposed : same;
     const property = fc.property(someNames, someNames, (present, names) => {
       const before: Folder = new Map(present.map((name) => [keyOf(name), name]));
@@ -62,6 +62,6 @@ describe.each([
       expect(new Set(written.map(keyOf)).size).toBe(written.length);
       for (const name of written) expect(spelling(before.get(keyOf(name)) ?? name)).toBe(spelling(name));
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 });

@@ -41,7 +41,7 @@ describe.each([
   ],
   ['POSIX', unix, posix, ['/home/ana', 'out/', '/', '.', '../out']],
 ] as const)('on %s', (_system, rules, path, directories) => {
-  test('a name from the server is refused, or names an entry directly in the directory', () => {
+  test('a name from the server is refused, or names an entry directly in the directory', async () => {
     let accepted = 0;
     const property = fc.property(fc.constantFrom(...directories), anyName, (directory, name) => {
       const local = valueOr(() => rules.below(directory, name), null);
@@ -50,12 +50,12 @@ describe.each([
       expect(path.relative(directory, path.dirname(path.resolve(local)))).toBe('');
       expect(path.basename(path.resolve(local))).toBe(name);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
     expect(accepted).toBeGreaterThan(100);
   });
 
-  test('every name has a usable form', () => {
-    fc.assert(
+  test('every name has a usable form', async () => {
+    await fc.assert(
       fc.property(anyName, (name) => expect(() => rules.below('out', rules.usableName(name))).not.toThrow()),
       RUNS,
     );

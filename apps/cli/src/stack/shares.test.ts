@@ -11,8 +11,8 @@ describe('the shares of one machine', () => {
     });
   });
 
-  test('together they never promise more than there is', () => {
-    fc.assert(
+  test('together they never promise more than there is', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 128 }),
         fc.integer({ min: 256, max: 1 << 20 }),

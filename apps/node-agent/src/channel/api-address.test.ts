@@ -34,9 +34,9 @@ test('a token or a fingerprint that is cut off is named', () => {
   expect(() => pinned({ DRVS_API_FINGERPRINT: A.slice(0, -1) })).toThrow('DRVS_API_FINGERPRINT');
 });
 
-test('a token with a dot has a whole fingerprint, or is refused', () => {
+test('a token with a dot has a whole fingerprint, or is refused', async () => {
   const damaged = fc.tuple(fc.nat(TOKEN.length), fc.nat(3), fc.string({ maxLength: 3, unit: 'binary' }));
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, ([at, removed, added]) => {
       const token = TOKEN.slice(0, at) + added + TOKEN.slice(at + removed);
       const parsed = parseJoinToken(token);

@@ -12,8 +12,8 @@ describe('crc32c', () => {
     expect(crc32c(Buffer.from('123456789'))).toBe(0xe306_9283);
   });
 
-  it('can be taken in pieces', () => {
-    fc.assert(
+  it('can be taken in pieces', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(200), (bytes, at) => {
         const cut = Math.min(at, bytes.length);
         expect(crc32c(bytes, cut, bytes.length, crc32c(bytes, 0, cut))).toBe(crc32c(bytes));
@@ -23,9 +23,9 @@ describe('crc32c', () => {
 });
 
 describe('fields', () => {
-  it('come back as they were written', () => {
+  it('come back as they were written', async () => {
     const integers = fc.nat({ max: Number.MAX_SAFE_INTEGER });
-    fc.assert(
+    await fc.assert(
       fc.property(integers, fc.string({ maxLength: 300 }), fc.uint8Array(), (number, text, bytes) => {
         const reader = new ByteReader(new ByteWriter(1).u64(number).text(text).bytes(bytes).u8(1).finish());
         expect(reader.u64()).toBe(number);
@@ -67,9 +67,9 @@ describe('a checked frame', () => {
   });
 });
 
-it('writers that take turns, grow and finish in any order keep their bytes apart', () => {
+it('writers that take turns, grow and finish in any order keep their bytes apart', async () => {
   const turn = fc.tuple(fc.nat(2), fc.oneof(fc.nat(40), fc.nat(9_000)), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(turn, { minLength: 30 }), (turns) => {
       const begin = () => ({ writer: new ByteWriter(), parts: [] as Buffer[] });
       const open = [begin(), begin(), begin()];

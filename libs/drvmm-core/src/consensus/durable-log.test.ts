@@ -85,7 +85,7 @@ describe('the durable log', () => {
     expect(state.entries).toHaveLength(1);
   });
 
-  it('keeps all that it called durable through power cuts at any operation, and nothing half', () => {
+  it('keeps all that it called durable through power cuts at any operation, and nothing half', async () => {
     const batches = fc.array(
       fc.record({ count: fc.integer({ min: 0, max: 4 }), back: fc.nat(2), compacts: fc.boolean() }),
       {
@@ -93,7 +93,7 @@ describe('the durable log', () => {
         maxLength: 12,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(batches, fc.nat(40), fc.nat(), (plan, operations, seed) => {
         const disk = freshDisk(seed);
         const log = new DurableLog(GROUP, recover(disk));

@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { SlidingMap } from './sliding-map.js';
 
 describe('a map of numbers that only grow', () => {
-  it('holds what a Map holds, in ascending order, however long something stays', () => {
+  it('holds what a Map holds, in ascending order, however long something stays', async () => {
     const step = fc.oneof(
       {
         weight: 6,
@@ -12,7 +12,7 @@ describe('a map of numbers that only grow', () => {
       { weight: 5, arbitrary: fc.record({ delete: fc.nat(400) }) },
       { weight: 1, arbitrary: fc.record({ clear: fc.constant(true) }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(2 ** 50), fc.array(step, { maxLength: 1_000, size: 'max' }), (begin, steps) => {
         const map = new SlidingMap<string>();
         const model = new Map<number, string>();

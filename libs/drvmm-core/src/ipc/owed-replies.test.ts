@@ -2,9 +2,9 @@ import { expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { OwedReplies } from './owed-replies.js';
 
-it('knows who waits for a reply as a Map would', () => {
+it('knows who waits for a reply as a Map would', async () => {
   const step = fc.record({ caller: fc.nat(4), sequence: fc.nat(), isAnswered: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const owed = new OwedReplies();
       const model = new Map<number, number>();

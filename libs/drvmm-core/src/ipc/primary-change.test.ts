@@ -170,8 +170,8 @@ const noise = fc.array(
 const moves = fc.array(fc.tuple(noise, noise, noise, noise, noise), { maxLength: 3 });
 
 describe('the primary changes', () => {
-  it('every call is served once, in order for each caller, whatever frames are in progress, also one that waits and is given back', () => {
-    fc.assert(
+  it('every call is served once, in order for each caller, whatever frames are in progress, also one that waits and is given back', async () => {
+    await fc.assert(
       fc.property(moves, fc.boolean(), (each, isWaiting) => {
         const world = new World(isWaiting);
         const make = (steps: (typeof each)[number][number]) => {
@@ -226,8 +226,8 @@ describe('the primary changes', () => {
     );
   });
 
-  it('a move that is called off leaves every call at the primary there is', () => {
-    fc.assert(
+  it('a move that is called off leaves every call at the primary there is', async () => {
+    await fc.assert(
       fc.property(noise, noise, (frozen, bound) => {
         const world = new World();
         const make = (steps: typeof frozen) => {
@@ -251,8 +251,8 @@ describe('the primary changes', () => {
     );
   });
 
-  it('what a server has taken and forgotten is asked again, wherever its caller is', () => {
-    fc.assert(
+  it('what a server has taken and forgotten is asked again, wherever its caller is', async () => {
+    await fc.assert(
       fc.property(noise, noise, noise, (before, meanwhile, after) => {
         const world = new World(true);
         const make = (steps: typeof before) => {

@@ -13,8 +13,8 @@ function streamOf(frames: readonly Uint8Array[]): Uint8Array {
   );
 }
 
-test('frames come out whole and in order, however the stream is cut', () => {
-  fc.assert(
+test('frames come out whole and in order, however the stream is cut', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 10 }),
       fc.array(fc.integer({ min: 1, max: 17 }), { minLength: 1 }),

@@ -86,14 +86,14 @@ describe('the linearizability checker', () => {
     ).toBe('linearizable');
   });
 
-  it('accepts every history made by doing operations one after another inside their intervals', () => {
+  it('accepts every history made by doing operations one after another inside their intervals', async () => {
     const step = fc.record({
       isRead: fc.boolean(),
       value: fc.constantFrom('a', 'b', 'c'),
       early: fc.nat(5),
       late: fc.nat(5),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         let state = '';
         const history = steps.map(({ isRead, value, early, late }, at): Observed => {

@@ -280,8 +280,8 @@ describe('the machine', () => {
   );
   const steps = fc.array(fc.record({ who: fc.nat(3), operation, later: fc.nat(400) }), { maxLength: 60 });
 
-  it('never lets an exclusive holder have company, nor tokens shrink, whatever is asked', () => {
-    fc.assert(
+  it('never lets an exclusive holder have company, nor tokens shrink, whatever is asked', async () => {
+    await fc.assert(
       fc.property(steps, (plan) => {
         const bench = new Bench();
         const sessions = [0, 1, 2, 3].map(() => bench.open(1_500));
@@ -304,8 +304,8 @@ describe('the machine', () => {
     );
   });
 
-  it('is the same after a snapshot as before it', () => {
-    fc.assert(
+  it('is the same after a snapshot as before it', async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(60), (plan, at) => {
         const [whole, restored] = [new Bench(), new Bench()];
         const sessions = [0, 1, 2, 3].map(() => whole.open(1_500));
@@ -322,10 +322,10 @@ describe('the machine', () => {
     );
   });
 
-  it('responds to garbage, and is not changed by it', () => {
+  it('responds to garbage, and is not changed by it', async () => {
     const machine = new SyncMachine();
     const before = Buffer.from(machine.snapshot());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
         if (garbage[0] !== undefined && garbage[0] <= 4) return;
         expect(decodeResult(machine.apply(garbage, 1)).status).toBe(SyncStatus.Malformed);

@@ -11,7 +11,7 @@ function bodyOf(number: number, length: number): Uint8Array {
 }
 
 describe('a lane', () => {
-  it('gives every frame as it was taken, in order, until it is acknowledged, over any number of connections', () => {
+  it('gives every frame as it was taken, in order, until it is acknowledged, over any number of connections', async () => {
     const step = fc.oneof(
       fc.record({
         push: fc.oneof({ weight: 4, arbitrary: fc.nat(300) }, { weight: 1, arbitrary: fc.nat(65_632) }),
@@ -20,7 +20,7 @@ describe('a lane', () => {
       fc.record({ acknowledge: fc.nat(100) }),
       fc.record({ reconnect: fc.nat(100) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const lane = new Lane(LinkKind.Ipc);
         const lengths: number[] = [];

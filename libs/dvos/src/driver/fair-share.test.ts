@@ -19,8 +19,8 @@ test('the first person gets the whole limit, and the next ones share the reserve
   expect([1, 2, 1, 3, 4].map(takeAll)).toEqual([64, 13, 0, 3, 0]);
 });
 
-test('a store stays within its capacity, drops each person’s oldest, and spares whoever holds little', () => {
-  fc.assert(
+test('a store stays within its capacity, drops each person’s oldest, and spares whoever holds little', async () => {
+  await fc.assert(
     fc.property(entriesOf(3), entriesOf(1), (earlier, flood) => {
       const modest = { uid: 9, amount: 10 };
       const all = [modest, ...earlier, ...flood];

@@ -29,8 +29,8 @@ test('the next primary knows who has filled the disk, and what they have added s
   expect(roomsOf(after([[700, 400]], new DiskShares(shares)))).toEqual([50, -200, 50]);
 });
 
-test('whatever one person writes and deletes, another keeps a quarter of the reserve', () => {
-  fc.assert(
+test('whatever one person writes and deletes, another keeps a quarter of the reserve', async () => {
+  await fc.assert(
     fc.property(fc.nat(800), fc.array(fc.nat(10 * CAPACITY)), (own, sizes) => {
       const shares = after([[own], ...sizes.map((size) => [own, size])]);
       // Less one for rounding.
@@ -39,8 +39,8 @@ test('whatever one person writes and deletes, another keeps a quarter of the res
   );
 });
 
-test('people who stay within their room never exceed the disk together', () => {
-  fc.assert(
+test('people who stay within their room never exceed the disk together', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(5), fc.nat(CAPACITY)), { size: 'large' }), (writes) => {
       const shares = after([[]]);
       for (const [owner, bytes] of writes)

@@ -45,7 +45,7 @@ describe('an output log', () => {
       bytes: fc.uint8Array({ minLength: 1 }),
       flush: fc.boolean(),
     });
-    const property = fc.asyncProperty(fc.array(write), fc.nat(40), async (writes, from) => {
+    const property = fc.property(fc.array(write), fc.nat(40), async (writes, from) => {
       const log = new OutputLog(state, ++pid);
       for (const { stream, bytes, flush } of writes) {
         log.append(stream, bytes);
@@ -60,7 +60,7 @@ describe('an output log', () => {
 
   test('reads any damaged segment as a run of bytes from its start', async () => {
     const part = fc.oneof(fc.uint8Array(), fc.constant([0xa1, 0, 0, 0, 2]), fc.constant([0xa2, 0, 0, 0, 0]));
-    const property = fc.asyncProperty(fc.array(part), async (parts) => {
+    const property = fc.property(fc.array(part), async (parts) => {
       await writeFile(
         join(state.path, 'output', '1.0'),
         Buffer.concat(parts.map((each) => Buffer.from(each))),

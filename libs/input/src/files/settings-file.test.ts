@@ -90,8 +90,8 @@ describe('a configuration file', () => {
   );
   const texts = fc.array(pieces, { minLength: 1, maxLength: 12 }).map((parts) => parts.join(''));
 
-  it('reads back each value that it writes', () => {
-    fc.assert(
+  it('reads back each value that it writes', async () => {
+    await fc.assert(
       fc.property(texts, (value) => {
         const said = failure(() => {
           expect(read(read('').textWith({ DRVS_HOST: value })).values).toEqual({ DRVS_HOST: value });
@@ -102,8 +102,8 @@ describe('a configuration file', () => {
     );
   });
 
-  it('is accepted or refused with its name, whatever it holds', () => {
-    fc.assert(
+  it('is accepted or refused with its name, whatever it holds', async () => {
+    await fc.assert(
       fc.property(fc.oneof(texts, fc.uint8Array()), (content) => {
         expect(failure(() => read(content))).toMatch(/^(accepted|a\.conf:)/);
       }),

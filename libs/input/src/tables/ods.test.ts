@@ -35,10 +35,10 @@ test('repeated cells count towards the limits', () => {
   expect(() => readSheets(ods(row(cell('x', 't:number-columns-repeated="1e12"'))))).toThrow('columns');
 });
 
-test('damaged sheets and address lists are read or refused', () => {
+test('damaged sheets and address lists are read or refused', async () => {
   const pieces = [...ROWS.join('').split(/(?=<)/), PADDING, 'a@b.c', '"', '<', '>', ';', '\n'];
   const texts = fc.array(fc.constantFrom(...pieces), { maxLength: 40 }).map((some) => some.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       for (const { address } of readAddressList(strToU8(text)) ?? []) expect(text).toContain(address);
       try {

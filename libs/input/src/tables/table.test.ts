@@ -62,11 +62,11 @@ describe('CSV', () => {
     expect(() => read(`name\n${'a,'.repeat(300)}`)).toThrow('more than 256 columns');
   });
 
-  test('any cells come back as they were written', () => {
+  test('any cells come back as they were written', async () => {
     const cell = fc
       .string({ unit: fc.constantFrom(...'añ1,;\t|" \n'), maxLength: 8 })
       .map((text) => `x${text}x`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(cell, cell)), fc.constantFrom(',', ';', '\t'), (rows, delimiter) => {
         const lines = [['name', 'cpu'], ...rows].map((row) =>
           row.map((text) => `"${text.replaceAll('"', '""')}"`).join(delimiter),
@@ -132,13 +132,13 @@ describe('xlsx', () => {
   });
 });
 
-test('a damaged file gives a table or an InputError', () => {
+test('a damaged file gives a table or an InputError', async () => {
   const files = [
     workbook(`${HEADER}<row>${ANA}</row>`),
     Buffer.from('name;cpu\r\n"a;""b";0,5\r\nluis;1\r\n'),
   ];
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...files), damage, fc.nat(20), (file, changes, cut) => {
       const bytes = Uint8Array.from(file.subarray(0, file.length - cut));
       for (const [at, byte] of changes) bytes[at % bytes.length] = byte;

@@ -114,8 +114,8 @@ describe('consolidation', () => {
     expect(steps.filter((step) => 'from' in step && step.from === 'a')).toEqual([]);
   });
 
-  it('is never undone by the power planner in the next moment', () => {
-    fc.assert(
+  it('is never undone by the power planner in the next moment', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(),
         fc.integer({ min: 2, max: 12 }),

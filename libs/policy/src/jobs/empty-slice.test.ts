@@ -41,7 +41,7 @@ test('a slice that leaves in any case overcommits CPUs, and uses a closed node o
   expect(planForcedEmptying({ groups, rooms: [] }).waits).toHaveLength(3);
 });
 
-test('every task is in one list, no room is overfilled, and no job that may be saved waits', () => {
+test('every task is in one list, no room is overfilled, and no job that may be saved waits', async () => {
   const size = fc.integer({ min: 1, max: 100 });
   const part = fc.tuple(fc.constantFrom('drained', 'a', 'b'), size, fc.integer({ min: 1, max: 3 }));
   const job = fc.record({
@@ -53,7 +53,7 @@ test('every task is in one list, no room is overfilled, and no job that may be s
     kind: fc.constantFrom('savable', 'savable', 'movable', 'pinned'),
   });
   const free = fc.array(fc.tuple(fc.nat(200), fc.nat(6)), { maxLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(job), fc.array(size, { maxLength: 3 }), free, (given, logins, sizes) => {
       const jobs = given.map((each, at) => ({ ...each, id: at + 1 }));
       const rooms = sizes.map((each, at) => Object.freeze(room('ab'[at], ...each)));

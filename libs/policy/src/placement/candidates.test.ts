@@ -259,8 +259,8 @@ function holds(ask: PlacementRequest, set: readonly NodeSnapshot[]): boolean {
 }
 
 describe('every list of candidates', () => {
-  it('holds only sets that keep every rule, over two thousand random clusters', () => {
-    fc.assert(
+  it('holds only sets that keep every rule, over two thousand random clusters', async () => {
+    await fc.assert(
       fc.property(someRequest, someNodes(12), fc.nat(1000), (ask, snapshot, seed) => {
         const found = resultOrRefusal(ask, () => listCandidates(ask, snapshot, { seed, wanted: 4 }));
         if (found instanceof DrvsError) return;
@@ -276,8 +276,8 @@ describe('every list of candidates', () => {
     );
   });
 
-  it('is not empty whenever some set could hold the request, over two thousand random clusters', () => {
-    fc.assert(
+  it('is not empty whenever some set could hold the request, over two thousand random clusters', async () => {
+    await fc.assert(
       fc.property(someRequest, someNodes(6), (ask, snapshot) => {
         const eligible = snapshot.filter((each) => reject(each, ask) === null);
         const max = Math.min(Math.floor(ask.total.cpuMilli / 50), Math.floor(ask.total.memoryMiB / 192));
@@ -295,8 +295,8 @@ describe('every list of candidates', () => {
     );
   });
 
-  it('says never only of what an empty cluster could not hold either, and offers only what fits', () => {
-    fc.assert(
+  it('says never only of what an empty cluster could not hold either, and offers only what fits', async () => {
+    await fc.assert(
       fc.property(someRequest, someNodes(6), (ask, snapshot) => {
         const error = resultOrRefusal(ask, () => placeDrvm(ask, snapshot));
         if (!(error instanceof DrvsError) || error.code === 'InvalidInput') return;
@@ -344,9 +344,9 @@ describe('every list of candidates', () => {
 });
 
 describe('a split in steps', () => {
-  it('adds up, keeps to each step and to what is free, or is not made', () => {
+  it('adds up, keeps to each step and to what is free, or is not made', async () => {
     const place = fc.record({ free: fc.integer({ min: 0, max: 900 }), step: fc.constantFrom(1, 10, 64) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(place, { minLength: 1, maxLength: 5 }),
         fc.integer({ min: 0, max: 2500 }),

@@ -183,8 +183,8 @@ const anyRequest = fc.record({
 });
 
 describe('every plan', () => {
-  it('adds up exactly, exceeds no node, has no slice too small and no node twice', () => {
-    fc.assert(
+  it('adds up exactly, exceeds no node, has no slice too small and no node twice', async () => {
+    await fc.assert(
       fc.property(anyRequest, anySnapshot, (ask, snapshot) => {
         const plan = resultOrRefusal(ask, () => placeDrvm(ask, snapshot));
         if (plan instanceof DrvsError) return;
@@ -209,8 +209,8 @@ describe('every plan', () => {
     );
   });
 
-  it('exists whenever some set of nodes could hold the request', () => {
-    fc.assert(
+  it('exists whenever some set of nodes could hold the request', async () => {
+    await fc.assert(
       fc.property(anyRequest, anySnapshot, (ask, snapshot) => {
         const usable = snapshot.filter(
           (one) =>
@@ -237,8 +237,8 @@ describe('every plan', () => {
     );
   });
 
-  it('that is refused names a nearest request, and that one fits', () => {
-    fc.assert(
+  it('that is refused names a nearest request, and that one fits', async () => {
+    await fc.assert(
       fc.property(anyRequest, anySnapshot, (ask, snapshot) => {
         const error = resultOrRefusal(ask, () => placeDrvm(ask, snapshot));
         if (!(error instanceof DrvsError) || error.code === 'InvalidInput') return;

@@ -60,9 +60,9 @@ function carryOut(snapshot: ClusterSnapshot, steps: readonly PlanStep[]): Cluste
 
 describe('the phases of a plan', () => {
   for (const [kind, plan] of Object.entries(planners)) {
-    it(`${kind}: the cluster is valid after every single step in any interleaving, and ends the same`, () => {
+    it(`${kind}: the cluster is valid after every single step in any interleaving, and ends the same`, async () => {
       let parallel = 0;
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.nat(),
           fc.nat(),

@@ -67,12 +67,12 @@ describe('the forecast', () => {
     expect(mostWithin([], now, 600)).toBeNull();
   });
 
-  it('depends neither on order nor on hours of the future, and is never negative or unbounded', () => {
+  it('depends neither on order nor on hours of the future, and is never negative or unbounded', async () => {
     const row = fc.record({
       hourMs: fc.integer({ min: 0, max: 1e9 }).map((n) => n * 1_000),
       peakMilli: fc.integer({ min: 0, max: 1e6 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 300 }), fc.integer({ min: 0, max: 1e6 }), (rows, present) => {
         const now = 5e11;
         const max = Math.max(present, ...rows.map(({ peakMilli }) => peakMilli));

@@ -90,7 +90,7 @@ describe('lending', () => {
     ).toEqual({ owner: 1000, needy: 1000 });
   });
 
-  it('never gives more than there is, nor less than a wanted guarantee, and comes to rest', () => {
+  it('never gives more than there is, nor less than a wanted guarantee, and comes to rest', async () => {
     const arbitrary = fc.record({
       nodeId: fc.constantFrom('a', 'b'),
       tenantId: fc.constantFrom('t', 'u'),
@@ -102,7 +102,7 @@ describe('lending', () => {
       isFixed: fc.boolean(),
       isStopped: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(arbitrary, { minLength: 1, maxLength: 8 }), fc.nat(1000), (drawn, more) => {
         const slices = drawn.map(({ spare, demand, idle, ...rest }, index) => {
           const { guaranteed } = rest;

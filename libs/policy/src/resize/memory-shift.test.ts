@@ -37,10 +37,10 @@ describe('shifting memory between slices', () => {
     expect([plan(500, 288), plan(null, 288), plan(200, 287)]).toEqual([null, null, null]);
   });
 
-  test('keeps the sum, meets the need, and leaves every slice what it uses', () => {
+  test('keeps the sum, meets the need, and leaves every slice what it uses', async () => {
     const amount = fc.integer({ min: 192, max: 8192 });
     const slice = fc.record({ guaranteed: amount, used: fc.integer({ min: 0, max: 4096 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(slice, { minLength: 1, maxLength: 8 }), amount, amount, (sizes, needed, free) => {
         const all = sizes.map((each, index) => ({ ...each, nodeId: `n${index}` }));
         const changes = planMemoryShift(all, 'n0', needed, free);

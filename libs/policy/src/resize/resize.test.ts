@@ -209,11 +209,11 @@ describe('a resize', () => {
 });
 
 describe('a distribution', () => {
-  it('has the exact sum, stays within the bounds, and is refused only when these do not allow it', () => {
+  it('has the exact sum, stays within the bounds, and is refused only when these do not allow it', async () => {
     const share = fc
       .record({ min: fc.nat(1000), room: fc.nat(1000), weight: fc.nat(50) })
       .map(({ min, room, weight }) => ({ min, max: min + room, weight }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(share, { minLength: 1, maxLength: 12 }), fc.nat(15_000), (shares, total) => {
         const parts = distribute(total, shares);
         const min = shares.reduce((sum, part) => sum + part.min, 0);

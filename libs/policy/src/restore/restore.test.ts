@@ -52,9 +52,9 @@ const guarantees = ({ slices }: ClusterSnapshot): string[] =>
   slices.map(({ drvmId, nodeId, guaranteed }) => `${drvmId}@${nodeId} ${JSON.stringify(guaranteed)}`).sort();
 
 describe('a node after its maintenance', () => {
-  it('gets back what a drain moved off it, each step valid, and what cannot come is named', () => {
+  it('gets back what a drain moved off it, each step valid, and what cannot come is named', async () => {
     let whole = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyDrain, ({ snapshot, node }) => {
         const input: PlanInput = { snapshot, policy, seed: 1 };
         const drain = planDrain(input, node);
@@ -123,9 +123,9 @@ describe('a node after its maintenance', () => {
 });
 
 describe('the way back from a plan', () => {
-  it('is valid after each step and, where nothing merged, leads to the cluster as it was', () => {
+  it('is valid after each step and, where nothing merged, leads to the cluster as it was', async () => {
     let same = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyDrain, ({ snapshot, node }) => {
         const input: PlanInput = { snapshot, policy, seed: 1 };
         const drain = planDrain(input, node);

@@ -47,7 +47,7 @@ describe('dominant-resource fairness', () => {
     expect(first.filter(({ tenant }) => tenant === 'a')).toHaveLength(6);
   });
 
-  it('names each demand once, the oldest of a tenant first, in whatever order they come', () => {
+  it('names each demand once, the oldest of a tenant first, in whatever order they come', async () => {
     const some = fc.array(
       fc.record({
         tenant: fc.constantFrom('a', 'b', 'c'),
@@ -57,7 +57,7 @@ describe('dominant-resource fairness', () => {
       }),
       { maxLength: 20 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(some, (rows) => {
         const demands = rows.map(({ tenant, cpu, memory, sinceMs }, n) =>
           demand(`d${String(n).padStart(2, '0')}`, tenant, cpu, memory, sinceMs),

@@ -56,12 +56,12 @@ describe('the lower bound on power', () => {
     expect(minWatts([{ ...efficient, state: 'down' }, wasteful], 10, 0)).toBeCloseTo(305);
   });
 
-  it('is never above the best set of whole nodes, nor more than two idle nodes below it', () => {
+  it('is never above the best set of whole nodes, nor more than two idle nodes below it', async () => {
     const anyNode = fc
       .tuple(fc.integer({ min: 1, max: 32 }), fc.integer({ min: 5, max: 150 }), fc.nat(300), fc.nat(4))
       .map(([cpus, idle, more, control]) => node(cpus, idle, idle + more, control > 0));
     const anyNodes = fc.array(anyNode, { minLength: 1, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyNodes, fc.nat(100), fc.nat(100), (nodes, busyPercent, guaranteedPercent) => {
         const busy = (cpusOf(nodes) * busyPercent) / 100;
         const guaranteed = (cpusOf(nodes) * guaranteedPercent) / 100;

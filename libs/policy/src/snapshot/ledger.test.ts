@@ -9,8 +9,8 @@ import { Ledger } from './ledger.js';
 import { strainOf } from './strain.js';
 
 describe('the ledger', () => {
-  it('finds the same best fit as a plain search over what is free', () => {
-    fc.assert(
+  it('finds the same best fit as a plain search over what is free', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(),
         fc.integer({ min: 100, max: 8000 }),
@@ -40,8 +40,8 @@ describe('the ledger', () => {
     );
   });
 
-  it('is as before when relocations are undone', () => {
-    fc.assert(
+  it('is as before when relocations are undone', async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         const ledger = new Ledger(randomCluster({ seed, nodes: 6, drvms: 8, heat: 1, hasOff: false }));
         const before = [ledger.free, ledger.floorFree, ledger.load, ledger.sliceHeld].map((array) =>

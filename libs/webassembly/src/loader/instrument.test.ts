@@ -220,8 +220,8 @@ describe('a program that is suspended and moved', () => {
       expect(result.moves).toBeGreaterThan(5);
     });
 
-    it(`prints the same under any schedule of stays, unwindings and moves: ${name}`, () => {
-      fc.assert(
+    it(`prints the same under any schedule of stays, unwindings and moves: ${name}`, async () => {
+      await fc.assert(
         fc.property(
           fc.integer({ min: 0, max: 3000 }),
           fc.array(fc.nat(2), { minLength: 1, maxLength: 40 }),

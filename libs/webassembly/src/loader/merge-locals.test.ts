@@ -62,8 +62,8 @@ const { code } = fc.letrec((tie) => ({
   ),
 }));
 
-test('a function computes the same with merged locals', () => {
-  fc.assert(
+test('a function computes the same with merged locals', async () => {
+  await fc.assert(
     fc.property(code, fc.nat(), (body, seed) => {
       const original = moduleOf(body);
       expect(run(mergeLocals(parseModule(original)), seed)).toBe(run(original, seed));

@@ -251,8 +251,8 @@ describe('damaged modules', () => {
     }
   };
 
-  it('are refused or taken, whatever bytes are changed', () => {
-    fc.assert(
+  it('are refused or taken, whatever bytes are changed', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { minLength: 1, maxLength: 6 }),
         (changes) => {
@@ -265,8 +265,8 @@ describe('damaged modules', () => {
     );
   });
 
-  it('are refused or taken, whatever follows the header', () => {
-    fc.assert(
+  it('are refused or taken, whatever follows the header', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (rest) =>
         isHandled(Uint8Array.from([0, 97, 115, 109, 1, 0, 0, 0, ...rest])),
       ),
@@ -274,8 +274,8 @@ describe('damaged modules', () => {
     );
   });
 
-  it('never lead the reader out of bounds, even when nobody has validated them', () => {
-    fc.assert(
+  it('never lead the reader out of bounds, even when nobody has validated them', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { minLength: 1, maxLength: 6 }),
         (changes) => {

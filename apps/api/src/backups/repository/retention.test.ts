@@ -53,14 +53,14 @@ describe('Retention', () => {
     ).toEqual([]);
   });
 
-  it('removes only its own scheduled backups, and only when a newer verified one stays', () => {
+  it('removes only its own scheduled backups, and only when a newer verified one stays', async () => {
     const kind = fc.record({
       drvmId: fc.constantFrom('a', 'b', null),
       state: fc.constantFrom('verified', 'unverified', 'damaged'),
       isScheduled: fc.constantFrom(true, true, false),
       isForeign: fc.constantFrom(false, false, true),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(kind, { maxLength: 40, size: 'max' }), (kinds) => {
         const backups = kinds.map((more, index) => at(`${2000 + index}-01-01`, more));
         const expired = expiredBackups(backups, LEAST);

@@ -107,9 +107,9 @@ describe('The tar archive of a backup', () => {
     fc.record({ ...common, kind: fc.constantFrom('link', 'symlink'), target: text }),
   );
 
-  it('keeps any name, owner, mode and time', () =>
-    fc.assert(
-      fc.asyncProperty(fc.array(entry.map(batchOf)), async (batches) => {
+  it('keeps any name, owner, mode and time', async () =>
+    await fc.assert(
+      fc.property(fc.array(entry.map(batchOf)), async (batches) => {
         const read = await unpacked(await packed(batches));
         expect(read.flatMap(({ pieces }) => pieces)).toEqual(batches.flatMap(({ pieces }) => pieces));
         expect(

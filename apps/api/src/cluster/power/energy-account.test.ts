@@ -45,7 +45,7 @@ describe("a node's energy", () => {
     expect(energy.byDrvm.get('a')).toBe(45);
   });
 
-  it('is never more, in its parts, than the whole, and nothing of it is lost', () => {
+  it('is never more, in its parts, than the whole, and nothing of it is lost', async () => {
     const holder = fc.record({
       drvmId: fc.constantFrom('a', 'b', 'c'),
       givenMilli: fc.nat(9_000),
@@ -59,7 +59,7 @@ describe("a node's energy", () => {
       offeredMilli: fc.nat(64_000),
       holders: fc.array(holder, { maxLength: 6 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(draw, fc.double({ min: 0, max: 3_600, noNaN: true }), (some, seconds) => {
         const energy = energyOf(some, seconds);
         const parts = [...energy.byDrvm.values()];

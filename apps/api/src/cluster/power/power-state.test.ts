@@ -187,7 +187,7 @@ describe('clocks that jump', () => {
     expect(back.record).toMatchObject({ leftMs: LIMITS.bootMs - MAX_COUNTED_GAP_MS, state: 'powering-on' });
   });
 
-  it('whatever is seen and whenever: each try is bounded, and the states are those of the table', () => {
+  it('whatever is seen and whenever: each try is bounded, and the states are those of the table', async () => {
     const sight = fc.record({
       reading: fc.constantFrom('on' as const, 'off' as const, 'unknown' as const),
       isHeard: fc.boolean(),
@@ -200,7 +200,7 @@ describe('clocks that jump', () => {
       ask: fc.constantFrom('on' as const, 'off' as const, null),
       fails: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 60 }), fc.boolean(), (rounds, canCut) => {
         const limits = { ...LIMITS, canCut };
         let record = at('on');

@@ -106,8 +106,8 @@ describe('the clock of leases', () => {
     ]);
   });
 
-  it('whatever the clock does, no end is sure before two checks have agreed, and sure time only grows', () => {
-    fc.assert(
+  it('whatever the clock does, no end is sure before two checks have agreed, and sure time only grows', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 40 * DAY }), { maxLength: 60 }), (times) => {
         let clock: LeaseClock | null = null;
         let last = 0;

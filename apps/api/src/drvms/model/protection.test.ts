@@ -34,7 +34,7 @@ const judge = ({
     NOW,
   );
 
-test('a DRVM is protected exactly when a copy and a majority outlive the loss of each node', () => {
+test('a DRVM is protected exactly when a copy and a majority outlive the loss of each node', async () => {
   const indexes = [0, 1, 2, 3, 4];
   const anyCase = fc.record({
     // Slice 5 has left the DRVM, and may still be counted by the primary.
@@ -43,7 +43,7 @@ test('a DRVM is protected exactly when a copy and a majority outlive the loss of
     reachable: fc.subarray([...indexes, 5], { minLength: 5 }),
     down: fc.subarray(indexes, { maxLength: 1 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anyCase, (given) => {
       const live = indexes.filter((index) => given.reachable.includes(index) && !given.down.includes(index));
       const survives = indexes.every((lost) => {

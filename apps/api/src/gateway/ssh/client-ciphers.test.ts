@@ -29,8 +29,8 @@ test('are not awaited from another client, or past the limit', () => {
   expect(ciphersOf(offerOf('OpenSSH_9.2', 'x'.repeat(20_000)).subarray(0, 100))).toEqual([]);
 });
 
-test('of a damaged offer are a list or undefined, never an error', () => {
-  fc.assert(
+test('of a damaged offer are a list or undefined, never an error', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(OFFER.length - 1), fc.nat(255))),
       fc.nat(OFFER.length),

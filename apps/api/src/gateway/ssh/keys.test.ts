@@ -27,7 +27,7 @@ test.each([
   ['a short key', ssh2.utils.generateKeyPairSync('rsa', { bits: 1024 }).public, '2048 bits'],
 ])('%s: refused', (_, text, cause) => expect(() => readPublicKey(text)).toThrow(cause));
 
-test('a damaged key is refused, or has the fingerprint of its own bytes', () => {
+test('a damaged key is refused, or has the fingerprint of its own bytes', async () => {
   const property = fc.property(
     fc.nat(blob.length),
     fc.nat(3),
@@ -43,5 +43,5 @@ test('a damaged key is refused, or has the fingerprint of its own bytes', () => 
       }
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });

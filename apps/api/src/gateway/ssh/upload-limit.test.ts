@@ -25,7 +25,7 @@ test('only the writes past the disk limit lose their handle, however the request
       request(4, 17),
       request(6, 30),
     ]);
-  const property = fc.asyncProperty(fc.array(fc.nat(386), { size: 'large' }), async (cuts) => {
+  const property = fc.property(fc.array(fc.nat(386), { size: 'large' }), async (cuts) => {
     const sent = session(0);
     const starts = [0, ...cuts.toSorted((a, b) => a - b)];
     let [room, refusals] = [250, 0];

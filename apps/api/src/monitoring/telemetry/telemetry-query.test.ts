@@ -30,8 +30,8 @@ describe('the tables that a series is read from', () => {
     expect(() => plan(10, 1, -5)).toThrow('ends before it begins');
   });
 
-  test('the parts follow one another without a gap, and each begins at a whole step of its own', () => {
-    fc.assert(
+  test('the parts follow one another without a gap, and each begins at a whole step of its own', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 500 * 86_400 }),
         fc.integer({ min: 1, max: 86_400 }),

@@ -10,8 +10,8 @@ const figures = fc.record({
   usedMemoryGiBHours: hours,
 });
 
-test('the parts of a DRVM add up to its total, and none is negative or grows', () => {
-  fc.assert(
+test('the parts of a DRVM add up to its total, and none is negative or grows', async () => {
+  await fc.assert(
     fc.property(figures, fc.array(figures, { maxLength: 5 }), (whole, parts) => {
       const rows = apportion({ ...NOTHING, ...whole, diskGiBHours: 7 } as never, parts as never);
       const sums = { ...NOTHING };

@@ -64,9 +64,9 @@ describe('what was held', () => {
     expect(rows([span({ from: T0 + 2 * HOUR, to: null })], 'drvm', T0 + HOUR)).toEqual([]);
   });
 
-  test('is the same however a time is cut, and exact over a year of the largest amounts', () => {
+  test('is the same however a time is cut, and exact over a year of the largest amounts', async () => {
     const cuts = fc.uniqueArray(fc.integer({ min: 1, max: 9 * DAY }), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(cuts, fc.constantFrom('drvm', 'day'), (places, by) => {
         const edges = [0, ...places.sort((a, b) => a - b), 9 * DAY];
         const parts = edges.slice(1).map((to, index) => span({ from: T0 + edges[index]!, to: T0 + to }));

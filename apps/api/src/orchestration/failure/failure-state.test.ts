@@ -192,7 +192,7 @@ describe('witnesses', () => {
 });
 
 describe('whatever is seen, and however clocks jump', () => {
-  it('nothing is fenced that others reach or the API is too alone to judge, and nothing is evacuated that is not fenced', () => {
+  it('nothing is fenced that others reach or the API is too alone to judge, and nothing is evacuated that is not fenced', async () => {
     const verdict = fc.option(
       fc.array(
         fc.record({
@@ -223,7 +223,7 @@ describe('whatever is seen, and however clocks jump', () => {
       verdict,
     });
     const mode = fc.constantFrom('off' as const, 'manual' as const, 'automatic' as const);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 80 }), mode, (rounds, how) => {
         let record = WELL;
         let now = 1e12;

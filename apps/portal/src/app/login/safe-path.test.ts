@@ -10,10 +10,10 @@ test('a page of this site is kept with its query', () => {
   expect(safePath('/drvms/aula?id=1#files')).toBe('/drvms/aula?id=1#files');
 });
 
-test('no path leaves the site', () => {
+test('no path leaves the site', async () => {
   const site = 'https://drvs.example';
   const unit = fc.constantFrom('/', '\\', '\t', '\n', '.', '%2e', '@', ':', ' ', 'host', 'here.invalid');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), (text) => new URL(safePath(`/${text}`), site).origin === site),
     { numRuns: 5_000 },
   );

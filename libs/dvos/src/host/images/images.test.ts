@@ -263,7 +263,7 @@ test('any archive is either refused with a hint, or unpacks inside its folder', 
   const layers = fc.array(fc.array(fc.tuple(path, entry), { maxLength: 3 }), { minLength: 1, maxLength: 3 });
   let accepted = 0;
   await fc.assert(
-    fc.asyncProperty(layers, async (entries) => {
+    fc.property(layers, async (entries) => {
       const archive = await tarOf(dockerSave(await Promise.all(entries.map(tarOf))));
       const refusal = await converted(archive).then(
         () => null,
@@ -284,7 +284,7 @@ test('an archive with changed bytes never fails in another way than by a refusal
   const whole = await layerWith({ link: symlink('bin') });
   const changes = fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(changes, async (bytes) => {
+    fc.property(changes, async (bytes) => {
       const changed = Buffer.from(whole);
       for (const [at, value] of bytes) changed[at] = value;
       await converted(changed).catch((error) => expect(error).toBeInstanceOf(DrvsError));

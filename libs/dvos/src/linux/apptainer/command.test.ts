@@ -9,12 +9,12 @@ test('an env-file has the comments and quotes of a shell', () => {
   expect(["A='$B'", 'A="`b`"', 'A="open'].map(readEnvFile)).toEqual([null, null, null]);
 });
 
-test('an env-file with one variable gives the value that sh gives', () => {
+test('an env-file with one variable gives the value that sh gives', async () => {
   const value = fc.string({ unit: fc.constantFrom(...'aab \'\'""\\#\n$'), maxLength: 10 });
   const property = fc.property(value, (text) => {
     const words = readEnvFile(`A=${text}\n`);
     fc.pre(words?.length === 1);
     expect(String(execFileSync('sh', ['-c', `A=${text}\n\nprintf %s "A=$A"`]))).toBe(words[0]);
   });
-  fc.assert(property, { seed: 61, numRuns: 150 });
+  await fc.assert(property, { seed: 61, numRuns: 150 });
 });

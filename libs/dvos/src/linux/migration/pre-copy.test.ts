@@ -24,9 +24,9 @@ test.each([
   expect(roundsOf(4096, dirtyAfter)).toEqual(rounds);
 });
 
-test('all rounds together send less than twice the memory', () => {
+test('all rounds together send less than twice the memory', async () => {
   const writes = fc.func(fc.nat(8192 * MIB));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 64, max: 8192 }), writes, (memoryMiB, dirtyAfter) => {
       expect(roundsOf(memoryMiB, dirtyAfter).reduce((sum, each) => sum + each)).toBeLessThan(2 * memoryMiB);
     }),

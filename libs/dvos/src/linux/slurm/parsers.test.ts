@@ -85,9 +85,9 @@ test('directives have quotes and comments, and end at the first command', () => 
   expect(directivesOf(Buffer.from(script))).toEqual(['-J', 'a #b c', '--comment=$HOME']);
 });
 
-test('what is formatted reads back', () => {
+test('what is formatted reads back', async () => {
   const host = fc.stringMatching(/^(n|task-)[019]{0,3}$/);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(host),
       fc.uniqueArray(fc.nat(30), { minLength: 1 }),
@@ -102,7 +102,7 @@ test('what is formatted reads back', () => {
   );
 });
 
-test('any input is read or refused, and a request can be stored', () => {
+test('any input is read or refused, and a request can be stored', async () => {
   const text = fc.string({
     unit: fc.constantFrom(...'0129-:,%[]_.?"\'\\# \nG'.split(''), 'gpu', 'afterok', '999999'),
     maxLength: 6,
@@ -110,7 +110,7 @@ test('any input is read or refused, and a request can be stored', () => {
   const option = fc
     .tuple(fc.constantFrom(...optionsOf(REQUEST_OPTIONS)), fc.oneof(text, fc.nat(300)))
     .map(([{ name }, value]) => `--${name}=${value}`);
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.array(option, { maxLength: 3 }), (word, words) => {
       for (const read of [
         () => JobRequest.parse(requested(words)),

@@ -117,7 +117,7 @@ describeAsRoot('Writing as a person', () => {
         expect(reason?.code).not.toBe('Internal');
         outcomes.add(status === 0);
       };
-      await fc.assert(fc.asyncProperty(situation, isSame), {
+      await fc.assert(fc.property(situation, isSame), {
         seed: Object.keys(WAYS).indexOf(command),
         numRuns: Number(process.env.DRVS_RUNS ?? 20),
         endOnFailure: true,

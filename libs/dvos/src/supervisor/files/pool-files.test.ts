@@ -94,7 +94,7 @@ afterEach(async () => {
 
 const failure = (code: string, message = '') => ({ code, message: expect.stringContaining(message) });
 
-test('every name converts to well-formed Unicode and back', () => {
+test('every name converts to well-formed Unicode and back', async () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 3 }),
     fc.constantFrom('é', '\uef80', '\uefff', '\ufffd', '\ufeff', '😀').map((each) => Buffer.from(each)),
@@ -103,7 +103,7 @@ test('every name converts to well-formed Unicode and back', () => {
     const name = nameOf(Buffer.concat(pieces));
     return name.isWellFormed() && bytesOf(name).equals(Buffer.concat(pieces));
   };
-  fc.assert(fc.property(fc.array(piece), converts), { seed: 1, numRuns: 2_000 });
+  await fc.assert(fc.property(fc.array(piece), converts), { seed: 1, numRuns: 2_000 });
   expect(nameOf(Buffer.from('año 😀'))).toBe('año 😀');
 });
 

@@ -5,7 +5,7 @@ import { newResumableState, ResumableChannel } from './resumable-channel.js';
 
 const SENT = Buffer.from(Array.from({ length: 200 }, (_, at) => at));
 
-test('an echo has every byte once, whichever responses are lost and whenever the primary moves', () => {
+test('an echo has every byte once, whichever responses are lost and whenever the primary moves', async () => {
   const step = fc.tuple(
     fc.constantFrom('write', 'echo', 'read', 'move'),
     fc.integer({ min: 1, max: 40 }),
@@ -35,7 +35,7 @@ test('an echo has every byte once, whichever responses are lost and whenever the
     }
     expect(Buffer.from(received)).toEqual(SENT);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test('a reset is no end of file, and a task cannot exceed its credit', () => {

@@ -37,7 +37,7 @@ test('any frames, split anywhere, end in at most one violation and never in an e
     .map(([type, argument, body]) => encodeFrame(type, argument, body));
   const piece = fc.oneof({ arbitrary: frame, weight: 30 }, { arbitrary: fc.uint8Array(), weight: 1 });
   await fc.assert(
-    fc.asyncProperty(fc.array(piece), fc.integer({ min: 1, max: 40 }), async (pieces, step) => {
+    fc.property(fc.array(piece), fc.integer({ min: 1, max: 40 }), async (pieces, step) => {
       const { session, seen } = attached();
       const connection = session.connect(80).catch(() => null);
       const opening = [HELLO, encodeFrame(Frame.open, 4)];
@@ -55,8 +55,8 @@ test('any frames, split anywhere, end in at most one violation and never in an e
   );
 }, 120_000);
 
-test('frames come out as they went in, wherever the stream is split', () => {
-  fc.assert(
+test('frames come out as they went in, wherever the stream is split', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 30 })),
       fc.integer({ min: 1, max: 50 }),

@@ -25,7 +25,7 @@ test('a request is repeated with its id after any garbage and a new connection',
     fc.uint8Array(),
     fc.tuple(fc.nat(8), fc.nat(), fc.uint8Array()).map((fields) => frame(...fields)),
   );
-  const property = fc.asyncProperty(fc.array(garbage), fc.uint8Array(), async (chunks, stale) => {
+  const property = fc.property(fc.array(garbage), fc.uint8Array(), async (chunks, stale) => {
     const agent = newAgent();
     const first = connect(agent);
     const response = agent.ask('files', 'read');

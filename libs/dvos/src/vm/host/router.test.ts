@@ -63,8 +63,8 @@ describeAsRoot("A slice's router", () => {
     ['offers', [0, 53, 1, 1], 2, '198.18.1.1'],
     ['confirms', [53, 1, 3, 50, 4, 198, 18, 1, 1], 5, '198.18.1.1'],
     ['refuses any but', [53, 1, 3, 50, 4, 10, 0, 0, 9], 6, '0.0.0.0'],
-  ])("%s the guest's address, also after malformed requests", (_, options, type, address) => {
-    const noise = fc.sample(fc.tuple(fc.uint8Array({ maxLength: 1_400, size: 'max' }), fc.nat(2_000)), {
+  ])("%s the guest's address, also after malformed requests", async (_, options, type, address) => {
+    const noise = await fc.sample(fc.tuple(fc.uint8Array({ maxLength: 1_400, size: 'max' }), fc.nat(2_000)), {
       seed: type,
       numRuns: 100,
     });

@@ -123,7 +123,7 @@ describe('a client cache', () => {
     expect(requestsToScan()).toBe(1);
   });
 
-  it('is indistinguishable from the primary, whatever is written, shared, moved, evicted or cut off', () => {
+  it('is indistinguishable from the primary, whatever is written, shared, moved, evicted or cut off', async () => {
     type Given = { fd: number; other: number; at: number; length: number };
     const read = (world: World, { fd, length }: Given) => world.read(fd, length >> (length % 8));
     const steps: ((world: World, given: Given) => unknown)[] = [
@@ -148,7 +148,7 @@ describe('a client cache', () => {
       at: place,
       length: place,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(3, 8, 64),
         fc.array(step, { minLength: 40, maxLength: 60 }),

@@ -47,14 +47,14 @@ function imported({ control }, { batches, ...totals }, commits = true) {
 }
 
 describe('An export', () => {
-  it('has the files as they were at its start, whatever is done to them meanwhile', () => {
+  it('has the files as they were at its start, whatever is done to them meanwhile', async () => {
     const name = fc.constantFrom('a', 'b', 'c');
     const action = fc.tuple(
       fc.constantFrom('write', 'write', 'resize', 'empty', 'remove', 'snapshot', 'sync'),
       name,
       fc.nat(800_000),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { minLength: 12, maxLength: 20 }), (actions) => {
         const vfs = open();
         const { control, state, store, inode } = vfs;

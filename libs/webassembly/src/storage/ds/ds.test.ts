@@ -414,7 +414,7 @@ test('holders, queues, tokens and events survive in the handover of release 0.1.
   expect([receive(), receive(), textFor(A), receive()]).toEqual([4, 2, 'hi', EAGAIN]);
 });
 
-test('any calls, signals and deaths get the same replies when DS moves after each, and leave nothing behind', () => {
+test('any calls, signals and deaths get the same replies when DS moves after each, and leave nothing behind', async () => {
   const DEATH = -1;
   const types = Object.values(calls).filter(
     (type) => typeof type === 'number' && type >= calls.DS_LOCK,
@@ -450,5 +450,5 @@ test('any calls, signals and deaths get the same replies when DS moves after eac
     });
     expect(moving).toEqual(still);
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });

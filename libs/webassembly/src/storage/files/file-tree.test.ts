@@ -73,7 +73,7 @@ test('a listing resumes after any entry', () => {
     expect(readTree(storage.vfs, '/', path).page.entries).toEqual(entries.slice(index + 1));
 });
 
-test('no batch changes anything outside its directory', () => {
+test('no batch changes anything outside its directory', async () => {
   const { vfs } = storage;
   vfs.makeDirectory('/tmp/target');
   vfs.writeFile('/home/a', Buffer.from('kept'));
@@ -89,7 +89,7 @@ test('no batch changes anything outside its directory', () => {
       target: fc.constantFrom('..', '/home', '/home/a', '/new'),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry), (entries) => {
       for (const each of entries) {
         const batch = TreeBatch.safeParse({ entries: [{ ...each, mode: 0, modifiedMs: 0 }] }).data;

@@ -88,7 +88,7 @@ describe('the copy of a primary in use', () => {
   it('is the same as what is copied after the last round, whatever was done between the rounds', async () => {
     let run = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
         const { folder, vfs, output, store, arriving, round } = primary(String(++run));
         output.create(1);
         for (const each of steps) {

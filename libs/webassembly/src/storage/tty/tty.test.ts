@@ -61,10 +61,10 @@ describe('the output of processes', () => {
     expect(control.extent(5)).toEqual({ lost: 0, end: 11 });
   });
 
-  it('is the same from any offset and by readings of any size, also after a restart', () => {
+  it('is the same from any offset and by readings of any size, also after a restart', async () => {
     const writes = fc.array(fc.tuple(fc.nat(1), fc.integer({ min: 1, max: 3000 })), { maxLength: 40 });
     let run = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(writes, fc.nat(20_000), fc.integer({ min: 50, max: 5000 }), (each, from, max) => {
         const data = join(folder, String(run++));
         const { tty, control, store } = open(data);

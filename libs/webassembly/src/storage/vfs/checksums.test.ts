@@ -59,7 +59,7 @@ const action = fc.constantFrom(
 
 it('no history of writes, snapshots and crashes looks like damage, and any flipped byte does', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.tuple(action, amount, amount), { maxLength: 30, size: 'max' }),
       fc.nat(),
       async (steps, where) => {
@@ -118,13 +118,13 @@ it.each([
   again.store.abandon();
 });
 
-it('a checksum file that is changed or cut counts as none', () => {
+it('a checksum file that is changed or cut counts as none', async () => {
   const sums = new PageChecksums(0);
   sums.size = 40_000;
   sums.set(1, Buffer.alloc(PAGE_BYTES, 1));
   const bytes = sums.encode();
   expect(PageChecksums.decode(bytes, 0)?.encode()).toEqual(bytes);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), (at, mask) => {
       const changed = Buffer.from(bytes);
       changed[at]! ^= mask;

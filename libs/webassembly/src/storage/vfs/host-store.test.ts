@@ -137,9 +137,9 @@ describe('files on the host', () => {
     again.store.close();
   });
 
-  it('killed at any instant, hold what their sizes say, and what was synced', () => {
+  it('killed at any instant, hold what their sizes say, and what was synced', async () => {
     let run = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25, size: 'max' }), (steps) => {
         const data = join(folder, `run${run++}`);
         const { vfs, store } = open(data);

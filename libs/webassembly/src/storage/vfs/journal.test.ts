@@ -106,8 +106,8 @@ describe('crc32c', () => {
 });
 
 describe('the metadata journal', () => {
-  it('gives back what was written', () => {
-    fc.assert(
+  it('gives back what was written', async () => {
+    await fc.assert(
       fc.property(choices, (each) => {
         const path = join(folder, 'whole');
         const records = changes(each);
@@ -123,8 +123,8 @@ describe('the metadata journal', () => {
     );
   });
 
-  it('cut off anywhere, is a prefix of what happened, and can be written on', () => {
-    fc.assert(
+  it('cut off anywhere, is a prefix of what happened, and can be written on', async () => {
+    await fc.assert(
       fc.property(choices, fc.double({ min: 0, max: 1, noNaN: true }), (each, where) => {
         const path = join(folder, 'cut');
         const records = changes(each);
@@ -148,8 +148,8 @@ describe('the metadata journal', () => {
     );
   });
 
-  it('with any byte changed, is a prefix or refused by name, and never something else', () => {
-    fc.assert(
+  it('with any byte changed, is a prefix or refused by name, and never something else', async () => {
+    await fc.assert(
       fc.property(choices, fc.nat(), fc.integer({ min: 1, max: 255 }), (each, where, flip) => {
         const path = join(folder, 'flipped');
         const records = changes(each);

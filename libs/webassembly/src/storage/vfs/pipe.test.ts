@@ -37,8 +37,8 @@ import { Pipe, PipeMemory } from './pipe.js';
 import { VfsHarness } from './testing/vfs-harness.js';
 
 describe('the bytes of a pipe', () => {
-  it('come out as they went in, whatever the sizes', () => {
-    fc.assert(
+  it('come out as they went in, whatever the sizes', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.boolean(), fc.nat(MAX_PIPE_BYTES)), { maxLength: 60 }), (steps) => {
         const pipe = new Pipe(new PipeMemory());
         let written = 0;

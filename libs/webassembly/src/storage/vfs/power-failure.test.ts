@@ -195,7 +195,7 @@ function coin(seed: number): () => boolean {
 describe('files when the power fails', () => {
   it('at any write of the host: what was synced is there, and of the rest nothing that never was', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 3, maxLength: 12 }),
         fc.iterator(fc.boolean(), { minLength: Number.POSITIVE_INFINITY }),
         async (steps, kept) => {

@@ -500,7 +500,7 @@ describe('files by absolute path', () => {
 });
 
 describe('messages', () => {
-  it('of any content get a reply, and leave a tree that can be loaded again', () => {
+  it('of any content get a reply, and leave a tree that can be loaded again', async () => {
     const word = fc.oneof(
       fc.integer({ min: -2, max: 12 }),
       fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }),
@@ -516,7 +516,7 @@ describe('messages', () => {
         fc.uint8Array({ maxLength: 100 }),
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 80, size: 'max' }), (requests) => {
         for (const { type, words, doubles, data } of requests) {
           const message = new Message();

@@ -14,8 +14,8 @@ import {
 } from './machine-state.js';
 
 describe('memory in parts', () => {
-  test('a memory is what its parts make of an empty one', () => {
-    fc.assert(
+  test('a memory is what its parts make of an empty one', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 40 }),
         fc.array(fc.tuple(fc.nat(40 * 16 - 1), fc.nat(BLOCK_BYTES - 1), fc.integer({ min: 1, max: 255 })), {

@@ -274,8 +274,8 @@ describe('WASI calls against those of node:wasi', () => {
   it.each([
     ['at once', false],
     ['after suspension at every request', true],
-  ])('gives the same results for the same sequence, %s', (_name, suspends) => {
-    fc.assert(
+  ])('gives the same results for the same sequence, %s', async (_name, suspends) => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
         const folder = join(root, String(count++));
         mkdirSync(folder);

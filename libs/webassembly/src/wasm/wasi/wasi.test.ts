@@ -114,7 +114,7 @@ describe('system calls', () => {
 
   it.each([false, true])(
     'return an errno for whatever a hostile guest passes (suspending: %s)',
-    (suspends) => {
+    async (suspends) => {
       const int = fc.oneof(
         fc.integer({ min: -2, max: 8 }),
         fc.constantFrom(PATH, OUT, VECTORS, 4, 8, 100, 65_536),
@@ -139,7 +139,7 @@ describe('system calls', () => {
         );
       const names = ['a', 'dev/zero', 'dev/random', 'dev/tty', 'home/../tmp', '..'];
       let endpoint = 1000;
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(call, { maxLength: 60, size: 'max' }),
           fc.constantFrom(...names),

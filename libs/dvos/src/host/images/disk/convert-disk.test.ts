@@ -180,7 +180,7 @@ function onlyRefuses(read) {
   }
 }
 
-test('the readers of headers fail only with a refusal', () => {
+test('the readers of headers fail only with a refusal', async () => {
   const original = gptDisk().subarray(0, HEAD_BYTES);
   const magic = fc.constantFrom(['', 0], ['QFI\xfb', 0], ['KDMV', 0], ['conectix', 0], ['ustar', 257]);
   const edits = fc.array(fc.tuple(fc.nat(1_200), fc.uint8Array()), { maxLength: 60, size: 'max' });
@@ -194,7 +194,7 @@ test('the readers of headers fail only with a refusal', () => {
       isTruncated(diskFormatOf(head) ?? 'vmdk', head, MIB),
     ]);
   });
-  fc.assert(property, { seed: 46, numRuns: 500 });
+  await fc.assert(property, { seed: 46, numRuns: 500 });
 });
 
 test('an EFI partition of an MBR means UEFI, unless the disk has boot code', () => {
@@ -205,7 +205,7 @@ test('an EFI partition of an MBR means UEFI, unless the disk has boot code', () 
   expect(firmwareOf(head.fill(0xeb, 0, 1))).toBe('bios');
 });
 
-test('the reader of OVF fails only with a refusal', () => {
+test('the reader of OVF fails only with a refusal', async () => {
   const xml = ovfOf(
     ['a.vmdk'],
     '<Firmware type="EFI"/><rasd:ResourceSubType>virtio-net</rasd:ResourceSubType><Disk capacity="2" capacityAllocationUnits="byte * 2^20"/>',
@@ -217,5 +217,5 @@ test('the reader of OVF fails only with a refusal', () => {
   const property = fc.property(fc.nat(xml.length), fc.nat(9), fc.string(), (at, cut, text) =>
     onlyRefuses(() => readOvf(xml.slice(0, at) + text + xml.slice(at + cut))),
   );
-  fc.assert(property, { seed: 46, numRuns: 500 });
+  await fc.assert(property, { seed: 46, numRuns: 500 });
 });

@@ -108,7 +108,7 @@ describe("CRIU's table of files", () => {
     expect(withoutSharedSizes(patched)).toEqual(patched);
   });
 
-  test('never grows, and only throws a RangeError, when it is damaged', () => {
+  test('never grows, and only throws a RangeError, when it is damaged', async () => {
     const valid = table([...text(6, '/home/data'), ...size, ...mode]);
     const damage = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 4 });
     const check = (changes: [number, number][]) => {
@@ -122,7 +122,7 @@ describe("CRIU's table of files", () => {
       }
       expect(result).toBe(true);
     };
-    fc.assert(fc.property(damage, check), { seed: 1, numRuns: 2_000 });
+    await fc.assert(fc.property(damage, check), { seed: 1, numRuns: 2_000 });
   });
 });
 

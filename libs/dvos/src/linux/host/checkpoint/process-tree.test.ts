@@ -27,9 +27,9 @@ function treeAfter(steps) {
   return tree;
 }
 
-test('stand-ins let every process inherit its session, and their end gives the saved tree', () => {
+test('stand-ins let every process inherit its session, and their end gives the saved tree', async () => {
   const step = fc.tuple(fc.constantFrom('fork', 'fork', 'setsid', 'exit'), fc.nat(50));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), (steps) => {
       const saved = treeAfter(steps);
       const forked = new Map();

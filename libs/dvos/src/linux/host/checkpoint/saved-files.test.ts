@@ -77,7 +77,7 @@ describe("CRIU's tables", () => {
     expect(withoutFifoData(tableOf(first, second), [String(2 ** 32 + 7)])).toEqual(tableOf(second));
   });
 
-  test('are read or refused with a RangeError, however they are damaged', () => {
+  test('are read or refused with a RangeError, however they are damaged', async () => {
     const readers = [
       withCorrectTimers,
       watchesOf,
@@ -92,7 +92,7 @@ describe("CRIU's tables", () => {
       (table) => withoutFifoData(table, []),
     ];
     const damage = fc.array(fc.tuple(fc.nat(files.length - 1), fc.nat(255)), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(damage, fc.constantFrom(...readers), (changes, read) => {
         const table = Buffer.from(files);
         for (const [at, byte] of changes) table[at] = byte;

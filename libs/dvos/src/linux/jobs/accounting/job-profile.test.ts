@@ -5,8 +5,8 @@ import { suggestRequest } from './suggest-request.js';
 
 const RESERVED = { cpus: 4, memoryMiB: 1_000 };
 
-test('a profile of any length stays small, covers the run, and keeps a peak of one second', () => {
-  fc.assert(
+test('a profile of any length stays small, covers the run, and keeps a peak of one second', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 10, max: 20_000 }), fc.nat(), (seconds, random) => {
       const run = {} as never;
       const peakAt = random % Math.floor(seconds * 0.8);

@@ -10,9 +10,9 @@ it('gives new lines the line ends and the byte order mark of the file', () => {
 
 it('refuses mixed line ends', () => expect(editedText('a\r\nb\n').restore).toBeNull());
 
-it('restores every text that it accepts', () => {
+it('restores every text that it accepts', async () => {
   const texts = fc.string({ unit: fc.constantFrom('a', '\r', '\n', '\r\n', '\uFEFF', '$&') });
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       const { shown, restore } = editedText(text);
       expect(shown).not.toContain('\r');
