@@ -340,7 +340,8 @@ try {
     if (options.json) await writeFile(options.json, JSON.stringify(all, null, 2));
   }
 } finally {
-  await rm(folder, { recursive: true, force: true });
+  // After an interruption, processes that are ending still write their compile cache.
+  await rm(folder, { recursive: true, force: true, maxRetries: 5 });
 }
 if (interrupted) {
   console.error('interrupted');
