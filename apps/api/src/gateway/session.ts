@@ -97,14 +97,13 @@ export class Session implements DrvmAccess {
   }
 
   #openOn(peer: RpcPeer): Promise<void> {
-    const opening =
-      this.#openings.get(peer) ??
+    const opening = this.#openings.getOrInsertComputed(peer, () =>
       this.#open(peer).catch((error: unknown) => {
         this.#openings.delete(peer);
         if (!isOutage(error, peer)) this.end.abort(error);
         throw error;
-      });
-    this.#openings.set(peer, opening);
+      }),
+    );
     return opening;
   }
 

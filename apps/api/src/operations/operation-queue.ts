@@ -101,11 +101,9 @@ export class OperationQueue extends RecurringService {
 
   /** Whoever wants it walked here while it is, waits for the same walk. */
   #walk(operationId: string): Promise<void> {
-    const known = this.#walks.get(operationId);
-    if (known) return known;
-    const walk = this.#walkAlone(operationId).finally(() => this.#walks.delete(operationId));
-    this.#walks.set(operationId, walk);
-    return walk;
+    return this.#walks.getOrInsertComputed(operationId, () =>
+      this.#walkAlone(operationId).finally(() => this.#walks.delete(operationId)),
+    );
   }
 
   async #walkAlone(operationId: string): Promise<void> {

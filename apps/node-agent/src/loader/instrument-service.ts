@@ -67,12 +67,9 @@ export class InstrumentService {
     }
     const cached = await this.settings.cache.get(sha256);
     if (cached) return cached;
-    let run = this.#underWay.get(sha256);
-    if (!run) {
-      run = this.#runInSlot(sha256, module).finally(() => this.#underWay.delete(sha256));
-      this.#underWay.set(sha256, run);
-    }
-    return run;
+    return this.#underWay.getOrInsertComputed(sha256, () =>
+      this.#runInSlot(sha256, module).finally(() => this.#underWay.delete(sha256)),
+    );
   }
 
   async #runInSlot(sha256: string, module: Uint8Array): Promise<Uint8Array> {

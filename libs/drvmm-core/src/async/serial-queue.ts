@@ -21,8 +21,7 @@ export class KeyedQueue<Key = string> {
   readonly #queues = new Map<Key, SerialQueue>();
 
   run<T>(key: Key, work: () => T | PromiseLike<T>): Promise<T> {
-    const queue = this.#queues.get(key) ?? new SerialQueue();
-    this.#queues.set(key, queue);
+    const queue = this.#queues.getOrInsertComputed(key, () => new SerialQueue());
     const result = queue.run(work);
     const tail = queue.settled();
     void tail.then(() => {

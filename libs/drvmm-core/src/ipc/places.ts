@@ -92,11 +92,7 @@ export class Places {
       return this.#parts.index;
     }
     if (isSystemEndpoint(target) || !this.mayAskPrimary()) return UNREACHABLE;
-    let parked = this.parkedOut.get(target);
-    if (parked === undefined) {
-      parked = [];
-      this.parkedOut.set(target, parked);
-    }
+    const parked = this.parkedOut.getOrInsert(target, []);
     parked.push({ frame, refutedIndex, refutedEpoch });
     this.ask(target);
     return LOCATING;

@@ -59,8 +59,7 @@ export class LockAudit {
       throw new Error(`${process} gets ${name} beside a holder that excludes it`);
     if (grant.mode === GateMode.Permits && all.reduce((sum, { permits }) => sum + permits, 0) > capacity)
       throw new Error(`${name} grants more than its ${capacity} permits`);
-    const earlier = this.#grants.get(name) ?? [];
-    this.#grants.set(name, earlier);
+    const earlier = this.#grants.getOrInsert(name, []);
     for (const { mode, token, arrival } of earlier) {
       if ((mode === GateMode.Exclusive || grant.mode === GateMode.Exclusive) && token >= grant.token)
         throw new Error(`token ${grant.token} of ${name} follows ${token}`);

@@ -123,11 +123,7 @@ export class SyncWorkload {
   }
 
   record(name: string, operation: Observed): void {
-    let history = this.#histories.get(name);
-    if (history === undefined) {
-      history = [];
-      this.#histories.set(name, history);
-    }
+    const history = this.#histories.getOrInsert(name, []);
     history.push(operation);
   }
 

@@ -56,11 +56,7 @@ export class VirtualDisk {
   }
 
   #write(name: string, at: number, bytes: Uint8Array): void {
-    let file = this.#files.get(name);
-    if (file === undefined) {
-      file = { bytes: Buffer.alloc(0), before: null };
-      this.#files.set(name, file);
-    }
+    const file = this.#files.getOrInsertComputed(name, () => ({ bytes: Buffer.alloc(0), before: null }));
     const end = at + bytes.length;
     this.#remember(file, at, end);
     const grown = Buffer.alloc(Math.max(end, file.bytes.length));

@@ -438,8 +438,7 @@ export class SyncMachine implements StateMachine {
     const woken = condition.waiting.splice(0, isAll ? condition.waiting.length : 1);
     if (condition.waiting.length === 0) this.#conditions.delete(name);
     for (const { session, sequence, lock } of woken) {
-      const gate = this.#gates.get(lock) ?? { capacity: 0, holders: [], queue: [] };
-      this.#gates.set(lock, gate);
+      const gate = this.#gates.getOrInsert(lock, { capacity: 0, holders: [], queue: [] });
       this.#sessions.get(session)?.involved.add(lock);
       gate.queue.push({ session, sequence, mode: GateMode.Exclusive, permits: 1, value: EMPTY });
       this.#admit(lock, gate);

@@ -43,8 +43,7 @@ export class ChangesByPid {
   }
 
   async until(pid: number, isMet: () => boolean, ...signals: AbortSignal[]): Promise<void> {
-    const changes = this.#changes.get(pid) ?? new Changes();
-    this.#changes.set(pid, changes);
+    const changes = this.#changes.getOrInsertComputed(pid, () => new Changes());
     try {
       await changes.until(isMet, ...signals);
     } finally {

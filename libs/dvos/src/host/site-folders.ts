@@ -39,8 +39,9 @@ export async function requireSiteFolder(
   const path = siteFolderPath(folder);
   const args = [path, mountPoint, isWritableFolder(folder) ? 'rw' : 'ro', ...privateFolders.filter(Boolean)];
   const key = args.join('\0');
-  const command = running.get(key) ?? runOnPool(CHECK_AND_BIND, ...args).finally(() => running.delete(key));
-  running.set(key, command);
+  const command = running.getOrInsertComputed(key, () =>
+    runOnPool(CHECK_AND_BIND, ...args).finally(() => running.delete(key)),
+  );
   const result = await within(TIMEOUT_MS, command);
   if (result?.code === 0) return;
   throw new DrvsError(

@@ -63,8 +63,7 @@ export class OwnerBrakes {
     for (const { pid, owner, inode, bytes } of foreignFiles) {
       const brake = this.#brakes.get(owner);
       if (brake === undefined || brake.pids.has(pid)) continue;
-      const firstBytes = brake.sizes.get(`${pid} ${inode}`) ?? bytes;
-      brake.sizes.set(`${pid} ${inode}`, firstBytes);
+      const firstBytes = brake.sizes.getOrInsertComputed(`${pid} ${inode}`, () => bytes);
       if (bytes - firstBytes <= FOREIGN_BYTES) continue;
       brake.pids.add(pid);
       // That task explains the growth, so the owner's other processes stay running.

@@ -626,9 +626,7 @@ function left(free: number, share: number, capacity: number): number {
 function numbered(names: readonly string[]): Int32Array {
   const numbers = new Map<string, number>();
   return Int32Array.from(names, (name) => {
-    const known = numbers.get(name) ?? numbers.size;
-    numbers.set(name, known);
-    return known;
+    return numbers.getOrInsertComputed(name, () => numbers.size);
   });
 }
 

@@ -53,9 +53,7 @@ export function fairOrder<D extends WaitingDemand>(
   const older = (a: D, b: D) => a.sinceMs - b.sinceMs || (a.id < b.id ? -1 : 1);
   const queues = new Map<string, D[]>();
   for (const demand of [...demands].sort(older)) {
-    const queue = queues.get(demand.tenant);
-    if (queue) queue.push(demand);
-    else queues.set(demand.tenant, [demand]);
+    queues.getOrInsert(demand.tenant, []).push(demand);
   }
   const known = new Map(holders.map((holder) => [holder.id, holder]));
   const tenants = [...queues].map(([id, queue]) => {

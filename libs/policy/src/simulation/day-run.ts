@@ -172,11 +172,9 @@ export class DayRun {
       for (const [place, process] of processes.entries()) {
         const wander = workload.jobs ? 1 : wanderAt(workload.number, process.pid, atMs, this.#seed);
         process.cpuMilli = Math.round(shares[place] * level * wander);
-        let slice = slices.get(process.nodeId);
-        if (slice === undefined) {
-          slice = this.#state.sliceOf(id, process.nodeId);
-          slices.set(process.nodeId, slice);
-        }
+        const slice = slices.getOrInsertComputed(process.nodeId, () =>
+          this.#state.sliceOf(id, process.nodeId),
+        );
         slice.wanted.cpuMilli += process.cpuMilli;
       }
     }

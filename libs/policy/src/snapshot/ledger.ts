@@ -105,8 +105,7 @@ export class Ledger {
       const record = nodes[node];
       write(this.capacity, node, capacityOf(record));
       this.isOpen[node] = record.state === 'up' && !record.isCordoned ? 1 : 0;
-      const domain = domains.get(record.domain) ?? domains.size;
-      domains.set(record.domain, domain);
+      const domain = domains.getOrInsertComputed(record.domain, () => domains.size);
       this.#domain[node] = domain;
     }
     this.#domainCount = domains.size;
@@ -180,8 +179,7 @@ export class Ledger {
       this.processesIn[slice].push(process);
       if (replicaGroup === null) continue;
       const key = `${drvm}/${replicaGroup}`;
-      const group = groups.get(key) ?? groups.size;
-      groups.set(key, group);
+      const group = groups.getOrInsertComputed(key, () => groups.size);
       apart[group] = drvms[drvm].replicasApart === 'domain' ? 1 : 0;
       this.#group[process] = group;
     }
@@ -232,16 +230,14 @@ export class Ledger {
     if (known) return known;
     const { requires, tolerates } = this.drvms[drvm];
     const key = JSON.stringify([[...requires].sort(), [...tolerates].sort()]);
-    let mask = this.#eligible.get(key);
-    if (!mask) {
-      mask = Uint8Array.from(this.nodes, ({ traits, taints }) =>
+    const mask = this.#eligible.getOrInsertComputed(key, () =>
+      Uint8Array.from(this.nodes, ({ traits, taints }) =>
         requires.every((trait) => traits.includes(trait)) &&
         taints.every((taint) => tolerates.includes(taint))
           ? 1
           : 0,
-      );
-      this.#eligible.set(key, mask);
-    }
+      ),
+    );
     this.#eligibleOf[drvm] = mask;
     return mask;
   }
@@ -264,8 +260,7 @@ export class Ledger {
     const hasTasks = this.processesIn[slice].length > 0 || this.snapshot.slices[slice]?.isSuspended;
     const rule = cpuRuleOf(this.drvms[this.sliceDrvm[slice]].dvos);
     if (!hasTasks || this.nodes[source].state !== 'up' || rule === undefined) return null;
-    const targets = this.#cpuTargets.get(rule) ?? new CpuTargets(this.nodes, rule);
-    this.#cpuTargets.set(rule, targets);
+    const targets = this.#cpuTargets.getOrInsertComputed(rule, () => new CpuTargets(this.nodes, rule));
     return targets.from(source);
   }
 

@@ -103,8 +103,8 @@ export class JobQueue {
       left.set(best, left.get(best)! - 1);
       free--;
       this.#queued.delete(job);
-      const running = this.#running.get(best) ?? new Set();
-      this.#running.set(best, running.add(job));
+      const running = this.#running.getOrInsert(best, new Set());
+      running.add(job);
       job.state = 'running';
       job.index = best;
       job.tries++;

@@ -59,9 +59,7 @@ export function buildCallGraph(
         state[next] = 1;
         path.push({ node: next, next: 0, to: successors(next) });
       } else if (state[next] === 1) {
-        const known = back.get(top.node);
-        if (known === undefined) back.set(top.node, new Set([next]));
-        else known.add(next);
+        back.getOrInsert(top.node, new Set()).add(next);
       }
     }
   };
@@ -108,9 +106,7 @@ function tableFunctionsBySignature(
     for (const index of segment.functions) {
       if (index < imported) continue;
       const key = signature[module.functions[index - imported]!]!;
-      const known = found.get(key);
-      if (known === undefined) found.set(key, new Set([index]));
-      else known.add(index);
+      found.getOrInsert(key, new Set()).add(index);
     }
   return new Map([...found].map(([key, set]) => [key, [...set]]));
 }

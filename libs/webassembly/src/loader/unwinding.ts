@@ -793,12 +793,7 @@ class FunctionWriter {
 
   private spillLocal(height: number, type: number): number {
     const key = height * 8 + (I32 - type);
-    let local = this.spills.get(key);
-    if (local === undefined) {
-      local = this.addLocal(type);
-      this.spills.set(key, local);
-    }
-    return local;
+    return this.spills.getOrInsertComputed(key, () => this.addLocal(type));
   }
 
   /** Keeps the condition of an `if` that holds sites, so that resuming chooses the same arm. */

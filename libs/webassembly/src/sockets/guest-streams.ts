@@ -52,9 +52,7 @@ export class GuestStreams {
   }
 
   put(process: Endpoint, fd: number, stream: OpenStream): OpenStream {
-    const known = this.#byProcess.get(process);
-    if (known === undefined) this.#byProcess.set(process, new Map([[fd, stream]]));
-    else known.set(fd, stream);
+    this.#byProcess.getOrInsert(process, new Map()).set(fd, stream);
     return stream;
   }
 

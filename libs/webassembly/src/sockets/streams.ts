@@ -207,9 +207,7 @@ export class Streams {
   }
 
   #wait(key: number, caller: Endpoint): void {
-    const callers = this.#waiting.get(key);
-    if (callers === undefined) this.#waiting.set(key, new Set([caller]));
-    else callers.add(caller);
+    this.#waiting.getOrInsert(key, new Set()).add(caller);
   }
 
   /** The process that it came for has had it. */
@@ -403,15 +401,12 @@ export class Streams {
   #watch(key: number, place: number): void {
     const end = this.#ends.get(key);
     if (end === undefined) return;
-    const places = this.#watched.get(key);
-    if (places === undefined) this.#watched.set(key, new Set([place]));
-    else places.add(place);
+    this.#watched.getOrInsert(key, new Set()).add(place);
   }
 
   #adopt(key: number, piece: Uint8Array, isLast: boolean): void {
-    const pieces = this.#arriving.get(key) ?? [];
+    const pieces = this.#arriving.getOrInsert(key, []);
     pieces.push(Buffer.from(piece));
-    this.#arriving.set(key, pieces);
     if (!isLast) return;
     this.#arriving.delete(key);
     const end = StreamEnd.unpack(Buffer.concat(pieces), this.#room);

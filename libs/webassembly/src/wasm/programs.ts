@@ -45,12 +45,9 @@ export class Programs {
 
   /** The instrumented program. `program` is asked for only when it has not been instrumented before. */
   instrumented(hash: string, program: Source): Promise<Uint8Array> {
-    let making = this.#underWay.get(hash);
-    if (making === undefined) {
-      making = this.#make(hash, program).finally(() => this.#underWay.delete(hash));
-      this.#underWay.set(hash, making);
-    }
-    return making;
+    return this.#underWay.getOrInsertComputed(hash, () =>
+      this.#make(hash, program).finally(() => this.#underWay.delete(hash)),
+    );
   }
 
   /** The instrumented form of a program that was made elsewhere. */

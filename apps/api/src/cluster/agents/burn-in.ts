@@ -40,13 +40,11 @@ export class BurnIn extends RecurringService {
 
   /** Checks the node of this link if it is on probation; once at a time. Does not throw. */
   checkIfPending(link: AgentLink): Promise<void> {
-    const running = this.#underWay.get(link.nodeId);
-    if (running) return running;
-    const work = this.#check(link)
-      .catch((error: unknown) => this.#logger.warn(`${link.nodeName}: ${(error as Error).message}`))
-      .finally(() => this.#underWay.delete(link.nodeId));
-    this.#underWay.set(link.nodeId, work);
-    return work;
+    return this.#underWay.getOrInsertComputed(link.nodeId, () =>
+      this.#check(link)
+        .catch((error: unknown) => this.#logger.warn(`${link.nodeName}: ${(error as Error).message}`))
+        .finally(() => this.#underWay.delete(link.nodeId)),
+    );
   }
 
   async #checkPending(): Promise<void> {

@@ -148,9 +148,7 @@ async function devicesByNode(tx: Transaction, types: readonly string[]): Promise
       ) AS is_free
     FROM device d WHERE d.type = ANY(${[...types]}::text[]) ORDER BY d.node_id, d.key`;
   for (const { node_id: nodeId, is_free: isFree, ...device } of rows) {
-    const own = byNode.get(nodeId) ?? [];
-    own.push({ ...device, isFree });
-    byNode.set(nodeId, own);
+    byNode.getOrInsert(nodeId, []).push({ ...device, isFree });
   }
   return byNode;
 }

@@ -112,11 +112,9 @@ export class RunRecorder extends RecurringService {
 
   /** Saves the output that is there now, and marks what still runs as cut off. One call serves all slices. */
   beforeStop(drvmId: string): Promise<void> {
-    const stop =
-      this.#stops.get(drvmId) ??
-      this.#logged(() => this.#cutOff(drvmId)).finally(() => this.#stops.delete(drvmId));
-    this.#stops.set(drvmId, stop);
-    return stop;
+    return this.#stops.getOrInsertComputed(drvmId, () =>
+      this.#logged(() => this.#cutOff(drvmId)).finally(() => this.#stops.delete(drvmId)),
+    );
   }
 
   /** Saves the output that is there now. The runs go on when the DRVM resumes. */

@@ -30,10 +30,10 @@ export class WebServer {
     for (const [port, listener] of this.#listeners)
       if (!webPorts.includes(port)) await listener.listen(host, undefined);
     for (const port of webPorts) {
-      const listener =
-        this.#listeners.get(port) ??
-        new Listener({ allowHalfOpen: true }, (socket) => this.#current!.emit('connection', socket));
-      this.#listeners.set(port, listener);
+      const listener = this.#listeners.getOrInsertComputed(
+        port,
+        () => new Listener({ allowHalfOpen: true }, (socket) => this.#current!.emit('connection', socket)),
+      );
       await listener.listen(host, port);
     }
   }

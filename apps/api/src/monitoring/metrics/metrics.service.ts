@@ -53,11 +53,9 @@ export class MetricsService {
 
   #count(method: string, route: string, status: number, ms: number): void {
     const key = `${method} ${status} ${route}`;
-    let series = this.#series.get(key);
-    if (series === undefined) {
-      series = this.#requests.labels({ method, route, status: String(status) });
-      this.#series.set(key, series);
-    }
+    const series = this.#series.getOrInsertComputed(key, () =>
+      this.#requests.labels({ method, route, status: String(status) }),
+    );
     series.observe(ms / 1000);
   }
 

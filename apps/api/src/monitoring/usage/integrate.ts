@@ -78,11 +78,7 @@ export class HeldIntegral {
     const { tenant, drvm, drvmId } = span;
     const key = { tenant, drvm, drvmId, day: this.isByDay ? dayOf(from) : null };
     const name = keyText(key);
-    let sums = this.#sums.get(name);
-    if (!sums) {
-      sums = { key, cpu: 0n, memory: 0n, disk: 0n, network: 0n };
-      this.#sums.set(name, sums);
-    }
+    const sums = this.#sums.getOrInsert(name, { key, cpu: 0n, memory: 0n, disk: 0n, network: 0n });
     const ms = BigInt(to - from);
     sums.cpu += BigInt(span.cpuMilli) * ms;
     sums.memory += BigInt(span.memoryMiB) * ms;

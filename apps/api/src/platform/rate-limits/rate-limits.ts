@@ -90,11 +90,10 @@ export class RateLimits {
     seconds: number,
   ): void {
     if (!reply || reply.sent) return;
-    let policy = this.#policies.get(rate);
-    if (policy === undefined) {
-      policy = `;q=${rate.burst};w=${Math.max(1, Math.ceil(rate.burst / rate.perSecond))}`;
-      this.#policies.set(rate, policy);
-    }
+    const policy = this.#policies.getOrInsertComputed(
+      rate,
+      () => `;q=${rate.burst};w=${Math.max(1, Math.ceil(rate.burst / rate.perSecond))}`,
+    );
     void reply.header('ratelimit-policy', `"${kind}"${policy}`);
     void reply.header('ratelimit', `"${kind}";r=${remaining};t=${Math.ceil(seconds)}`);
   }

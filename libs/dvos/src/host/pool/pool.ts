@@ -350,8 +350,7 @@ export class Pool {
   }
 
   #open({ drvmId, uid, hasPersonalAccounts }: PoolClaim, mayCreate: boolean): Promise<CommandResult> {
-    const opening =
-      this.#opening.get(drvmId) ??
+    const opening = this.#opening.getOrInsertComputed(drvmId, () =>
       runOnPool(
         OPEN,
         this.path!,
@@ -359,8 +358,8 @@ export class Pool {
         String(uid),
         mayCreate ? randomUUID() : '',
         hasPersonalAccounts ? 'yes' : '',
-      ).finally(() => this.#opening.delete(drvmId));
-    this.#opening.set(drvmId, opening);
+      ).finally(() => this.#opening.delete(drvmId)),
+    );
     return unlessHung(this.path!, opening, SCRIPT_TIMEOUT_MS);
   }
 

@@ -119,8 +119,7 @@ export class DiskBrake {
     let isBusy = false;
     this.#isOverrun = false;
     for (const task of this.#startedTasks()) {
-      const tally = this.#tallies.get(task) ?? tallyOf(new Map());
-      this.#tallies.set(task, tally);
+      const tally = this.#tallies.getOrInsertComputed(task, () => tallyOf(new Map()));
       const before = tally.counters;
       const bytes = this.#advance(task, tally);
       this.#endLongWrites(task, tally, before);

@@ -137,8 +137,9 @@ export class LinuxHost implements DvosHost {
   }
 
   #slice(drvmId: string): LinuxSlice {
-    const slice = this.#slices.get(drvmId) ?? new LinuxSlice(drvmId, this.#node, this.#loanGuard);
-    this.#slices.set(drvmId, slice);
-    return slice;
+    return this.#slices.getOrInsertComputed(
+      drvmId,
+      () => new LinuxSlice(drvmId, this.#node, this.#loanGuard),
+    );
   }
 }

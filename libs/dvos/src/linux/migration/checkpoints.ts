@@ -86,9 +86,11 @@ export class Checkpoints {
   #scheduleOf(task: Task): Schedule {
     const { checkpoints, startedAt } = task.record;
     const dueAt = (checkpoints?.last?.at ?? startedAt) + (checkpoints?.everySeconds ?? 0) * 1_000;
-    const schedule = this.#schedules.get(task) ?? { dueAt, failedRestores: 0, refusals: new Map() };
-    this.#schedules.set(task, schedule);
-    return schedule;
+    return this.#schedules.getOrInsertComputed(task, () => ({
+      dueAt,
+      failedRestores: 0,
+      refusals: new Map(),
+    }));
   }
 
   #check(): void {

@@ -39,9 +39,9 @@ export { applicationsFolderOf } from '../files/applications-folder.js';
 
 export function installApplication(store: string, name: ApplicationName): Promise<void> {
   const folder = join(store, name);
-  const done = installing.get(folder) ?? install(folder, name).finally(() => installing.delete(folder));
-  installing.set(folder, done);
-  return done;
+  return installing.getOrInsertComputed(folder, () =>
+    install(folder, name).finally(() => installing.delete(folder)),
+  );
 }
 
 async function install(folder: string, name: ApplicationName): Promise<void> {

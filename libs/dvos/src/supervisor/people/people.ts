@@ -64,12 +64,11 @@ export class People {
   async admit(asker: Asker, announce: () => Promise<unknown>): Promise<StoredAccount> {
     const account = this.find(asker) ?? (await this.#create(asker));
     this.#lastUsers.set(account.name, asker.id);
-    const home =
-      this.#homes.get(account.uid) ??
+    const home = this.#homes.getOrInsertComputed(account.uid, () =>
       this.prepareHomes(account.name)
         .then(announce)
-        .then(() => {});
-    this.#homes.set(account.uid, home);
+        .then(() => {}),
+    );
     await home.catch((error: unknown) => {
       this.#homes.delete(account.uid);
       throw error;

@@ -95,8 +95,9 @@ export class VmHost implements DvosHost {
   }
 
   #slice(drvmId: string): VmHostSlice {
-    const slice = this.#slices.get(drvmId) ?? new VmHostSlice(drvmId, join(this.#folder, drvmId), this.node);
-    this.#slices.set(drvmId, slice);
-    return slice;
+    return this.#slices.getOrInsertComputed(
+      drvmId,
+      () => new VmHostSlice(drvmId, join(this.#folder, drvmId), this.node),
+    );
   }
 }

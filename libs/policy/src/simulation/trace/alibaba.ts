@@ -125,14 +125,13 @@ export const alibabaMachineUsage: TraceFormat = {
         if (slot >= MAX_SAMPLES) throw row.fault('time_stamp', 'is after the nine days of the trace');
         // Values out of 0 to 100 mark what could not be measured.
         if (cpu === null || cpu > 100) return null;
-        const machine = machines.get(name) ?? {
+        const machine = machines.getOrInsertComputed(name, () => ({
           sums: new Float32Array(MAX_SAMPLES),
           counts: new Uint16Array(MAX_SAMPLES),
           first: slot,
           last: slot,
           memory: 0,
-        };
-        machines.set(name, machine);
+        }));
         machine.sums[slot] += cpu / 100;
         machine.counts[slot]++;
         machine.first = Math.min(machine.first, slot);

@@ -428,9 +428,10 @@ export class Systask {
   }
 
   #routeTo(target: RpcPeer): Route {
-    const route = this.#routes.get(target) ?? { compression: new CompressionChoice(), takesPacked: false };
-    this.#routes.set(target, route);
-    return route;
+    return this.#routes.getOrInsertComputed(target, () => ({
+      compression: new CompressionChoice(),
+      takesPacked: false,
+    }));
   }
 
   #rollBack(id: number, endpoint: Endpoint): void {

@@ -76,8 +76,7 @@ export class EarlyWrites {
     const caller = this.#current;
     if (caller?.endpoint !== endpoint || this.#writes >= MAX_EARLY_WRITES) return false;
     if (!this.#host.isContained(caller)) return false;
-    const writer = this.#writers.get(endpoint) ?? { fd, batch, writes: 0, resume: null };
-    this.#writers.set(endpoint, writer);
+    const writer = this.#writers.getOrInsert(endpoint, { fd, batch, writes: 0, resume: null });
     writer.batch = batch;
     writer.writes++;
     this.#writes++;

@@ -85,8 +85,7 @@ export class FrozenData implements ContentStore {
     const size = this.sizes.get(content) ?? 0;
     const end = Math.min(to, size);
     if (from >= end) return;
-    const saved = this.#saved.get(content) ?? new Map<number, number>();
-    this.#saved.set(content, saved);
+    const saved = this.#saved.getOrInsert(content, new Map());
     try {
       if (end - from > MAX_SAVED_AT_ONCE_BYTES) throw new Error('a large file was truncated');
       for (let block = Math.floor(from / BLOCK_BYTES); block * BLOCK_BYTES < end; block++) {

@@ -155,12 +155,11 @@ export class Scrubber {
 
   #found(storage: Storage, content: number, index: number): void {
     const damage = this.#damage.get(storage.files)!;
-    const file = damage.get(content) ?? {
+    const file = damage.getOrInsertComputed(content, () => ({
       path: damage.size < MAX_NAMED_FILES ? storage.pathOf(content) : null,
       pages: new Map(),
       isReported: false,
-    };
-    damage.set(content, file);
+    }));
     if (file.pages.get(index) === null) return;
     file.pages.set(index, null);
     void this.#repairs.run(async () => {

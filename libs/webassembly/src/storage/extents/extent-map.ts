@@ -115,8 +115,7 @@ export class ExtentMap {
   }
 
   #splitAt(content: number, split: number): Layout {
-    const layout = this.layouts.get(content) ?? new Layout(split);
-    this.layouts.set(content, layout);
+    const layout = this.layouts.getOrInsertComputed(content, () => new Layout(split));
     layout.split = split;
     return layout;
   }
@@ -139,8 +138,7 @@ export class ExtentMap {
   }
 
   #setCopies({ key, length, copies }: RemoteExtent): void {
-    const extent = this.extents.get(key) ?? { key, length, copies: [] };
-    this.extents.set(key, extent);
+    const extent = this.extents.getOrInsert(key, { key, length, copies: [] });
     const dropped = extent.copies.filter((old) => !copies.some(({ tag }) => tag === old.tag));
     this.#count(extent, -length);
     extent.copies = copies;

@@ -41,9 +41,7 @@ export const flock: VfsCall = (vfs, process, request, data) => {
 /** Gives the open file a lock that is free. */
 export function lock({ locks }: VfsState, filp: Filp, kind: number): void {
   filp.lock = kind;
-  const holders = locks.get(filp.inode);
-  if (holders) holders.add(filp);
-  else locks.set(filp.inode, new Set([filp]));
+  locks.getOrInsert(filp.inode, new Set()).add(filp);
 }
 
 /** Those who wait for it are served when the present call is over. */

@@ -66,9 +66,7 @@ export class Overlays {
       return;
     }
     this.#all.set(content, { base, visible, own: new Set(), fresh: new Set() });
-    const above = this.#above.get(base);
-    if (above) above.add(content);
-    else this.#above.set(base, new Set([content]));
+    this.#above.getOrInsert(base, new Set()).add(content);
   }
 
   /** It lies on nothing any more. @returns its base, if that is needed no longer, or null. */

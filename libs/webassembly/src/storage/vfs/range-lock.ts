@@ -62,12 +62,7 @@ export const lockRange: VfsCall = (vfs, process, request, data) => {
 };
 
 export function locksOf(process: ProcessFiles, inode: Inode): LockHolder {
-  let holder = process.locks.get(inode);
-  if (holder === undefined) {
-    holder = { ranges: [] };
-    process.locks.set(inode, holder);
-  }
-  return holder;
+  return process.locks.getOrInsert(inode, { ranges: [] });
 }
 
 /** A descriptor of the file was closed. */

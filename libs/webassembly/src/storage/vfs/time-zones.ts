@@ -21,9 +21,7 @@ export function zoneTable(name: string): string | null {
     throw error;
   }
   if (timeZone === 'UTC') return `${FIRST} 0 ${name.includes('GMT') ? 'GMT' : 'UTC'}\n`;
-  const table = tables.get(timeZone) ?? periodsOf(timeZone);
-  tables.set(timeZone, table);
-  return table;
+  return tables.getOrInsertComputed(timeZone, () => periodsOf(timeZone));
 }
 
 function namer(

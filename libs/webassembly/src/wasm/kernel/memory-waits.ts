@@ -40,8 +40,7 @@ export class MemoryWaits {
   /** Puts the running process to sleep until the search has ended. */
   wait(process: GuestProcess, bytes: number): void {
     process.sleepUntil(Number.POSITIVE_INFINITY, true);
-    const search = this.#searches.get(process) ?? { isUnderWay: false, attempts: 0, refused: null };
-    this.#searches.set(process, search);
+    const search = this.#searches.getOrInsert(process, { isUnderWay: false, attempts: 0, refused: null });
     if (!search.isUnderWay) void this.#search(process, bytes, search);
   }
 

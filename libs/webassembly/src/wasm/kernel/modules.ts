@@ -95,12 +95,9 @@ export class Modules {
   async add(hash: string, bytes: Uint8Array): Promise<CompiledModule> {
     const known = this.get(hash);
     if (known) return known;
-    let compiling = this.#underWay.get(hash);
-    if (compiling === undefined) {
-      compiling = this.#compile(hash, bytes).finally(() => this.#underWay.delete(hash));
-      this.#underWay.set(hash, compiling);
-    }
-    return compiling;
+    return this.#underWay.getOrInsertComputed(hash, () =>
+      this.#compile(hash, bytes).finally(() => this.#underWay.delete(hash)),
+    );
   }
 
   retain(module: CompiledModule): void {

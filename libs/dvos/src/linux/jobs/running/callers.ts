@@ -61,8 +61,9 @@ export class Callers {
   }
 
   #callerOf(token: string): { requests: number; dueMs: number } {
-    const caller = this.#known.get(token) ?? { requests: 0, dueMs: performance.now() + UNSEEN_MS };
-    this.#known.set(token, caller);
-    return caller;
+    return this.#known.getOrInsertComputed(token, () => ({
+      requests: 0,
+      dueMs: performance.now() + UNSEEN_MS,
+    }));
   }
 }

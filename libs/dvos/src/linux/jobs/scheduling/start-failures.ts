@@ -35,8 +35,7 @@ export class StartFailures {
 
   /** @param backsOff true if the node refused the task. Other causes show without a start, so they are soon forgotten */
   note(job: Job, nodes: readonly string[], detail: Localizable, backsOff: boolean): void {
-    const failures = this.#failures.get(this.#kindOf(job)) ?? new Map<string, StartFailure>();
-    this.#failures.set(this.#kindOf(job), failures);
+    const failures = this.#failures.getOrInsert(this.#kindOf(job), new Map());
     for (const node of nodes) {
       const last = failures.get(node);
       // Jobs that started together count once.

@@ -174,9 +174,7 @@ export class ProcessTable {
     this.#byPid.set(entry.pid, entry);
     this.#descendants.set(entry.origin, (this.#descendants.get(entry.origin) ?? 0) + 1);
     if (entry.ppid === 0) return;
-    const siblings = this.#children.get(entry.ppid);
-    if (siblings === undefined) this.#children.set(entry.ppid, new Set([entry]));
-    else siblings.add(entry);
+    this.#children.getOrInsert(entry.ppid, new Set()).add(entry);
   }
 
   /** It is nobody's child and nobody's descendant any more. */
