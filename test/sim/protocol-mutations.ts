@@ -60,9 +60,6 @@ const machine = (name: string, seed: number, mutant: new () => SyncMachine): Pro
   parts: { createMachine: () => new mutant() },
 });
 
-/** For what shows only when a leader is cut off while others go on. */
-const CUT_OFF: Circumstances = { faults: ['partition'], faultEveryMs: 700, events: 25_000 };
-
 export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   raft(
     'a replica votes twice in a term',
@@ -158,39 +155,6 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
       }
     },
     { faults: ['crash', 'loss'] },
-  ),
-  raft(
-    'a leader reads without asking a majority',
-    1,
-    class extends Raft {
-      protected override isRoundAnswered(_round: number, _quorumRound: number): boolean {
-        return true;
-      }
-    },
-    CUT_OFF,
-  ),
-  raft(
-    'a new leader reads before it knows what is committed',
-    2,
-    class extends Raft {
-      protected override mayServeReads(): boolean {
-        return true;
-      }
-      override get isCaughtUpLeader(): boolean {
-        return this.role === 'leader';
-      }
-    },
-    { faultEveryMs: 400, events: 30_000 },
-  ),
-  raft(
-    'a lease lasts longer than the followers are loyal',
-    13,
-    class extends Raft {
-      protected override leaseMs(): number {
-        return 3_000;
-      }
-    },
-    CUT_OFF,
   ),
   raft(
     'a leader begins a change of members before the last one is committed',

@@ -14,7 +14,6 @@ const TIMING = {
   heartbeatMs: 1_000,
   electionTimeoutMinMs: 3_000,
   electionTimeoutMaxMs: 5_000,
-  clockDriftMax: 0.05,
 };
 
 /** Where a roster was committed: by which group, at which index of its log. */
@@ -224,7 +223,6 @@ export class RosterKeeper {
           take({ epoch, index, roster: Roster.parse(decode(command)) });
           return command;
         },
-        query: () => encode(applied),
         snapshot: () => encode(applied),
         restore: (snapshot) => take(Agreed.parse(decode(snapshot))),
       },

@@ -39,8 +39,6 @@ export class ConsensusNode {
     host: ReplicaHost,
     replica: Replica,
     asked: Map<number, PromiseWithResolvers<Uint8Array>>,
-    /** This member has never had a part in it. */
-    readonly isFresh: boolean,
   ) {
     this.#index = index;
     this.#host = host;
@@ -53,7 +51,6 @@ export class ConsensusNode {
     const { index, founders, folder, send, failed } = options;
     const asked = new Map<number, PromiseWithResolvers<Uint8Array>>();
     let replica: Replica | null = null;
-    let isFresh = true;
     const host = await ReplicaHost.open({
       group: options.group,
       // A member that joins later starts with none, and learns them from the leader.
@@ -61,7 +58,6 @@ export class ConsensusNode {
       folder,
       failed,
       replica: (recovered, nowMs) => {
-        ({ isFresh } = recovered);
         replica = new Replica({
           id: replicaOf(index),
           group: options.group,
@@ -79,7 +75,7 @@ export class ConsensusNode {
         else asked.get(effect.id)?.reject(new NotLeader(effect.leader === 0 ? null : indexOf(effect.leader)));
       },
     });
-    const node = new ConsensusNode(index, host, replica!, asked, isFresh);
+    const node = new ConsensusNode(index, host, replica!, asked);
     host.start();
     return node;
   }

@@ -184,9 +184,6 @@ class Notebook implements StateMachine {
     this.texts.push(Buffer.from(command).toString());
     return Buffer.from(String(this.texts.length));
   }
-  query(): Uint8Array {
-    return Buffer.from(this.texts.join());
-  }
   snapshot(): Uint8Array {
     return Buffer.from(JSON.stringify(this.texts));
   }

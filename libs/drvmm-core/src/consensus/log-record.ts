@@ -75,10 +75,6 @@ export class RecordWriter {
     this.#durable = length;
   }
 
-  get chain(): number {
-    return this.#chain;
-  }
-
   get length(): number {
     return this.#length;
   }

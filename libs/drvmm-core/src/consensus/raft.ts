@@ -16,8 +16,8 @@ import { RaftLog, sizeOf } from './raft-log.js';
 import { MAX_ENTRIES_PER_APPEND, MAX_SNAPSHOT_BYTES, type RaftMessage } from './raft-message.js';
 
 /**
- * One replica of a Raft group (Ongaro and Ousterhout 2014; Ongaro's dissertation for pre-vote, transfer, membership
- * changes one at a time, read index and leases). Sans-I/O: `step(event, now)` gives what to send, store and apply.
+ * One replica of a Raft group (Ongaro and Ousterhout 2014; Ongaro's dissertation for pre-vote, transfer and
+ * membership changes one at a time). Sans-I/O: `step(event, now)` gives what to send, store and apply.
  *
  *                        time               majority of pre-votes          majority of votes
  *   Follower ─────────────▶ PreCandidate ─────────────────▶ Candidate ─────────────────▶ Leader
@@ -25,8 +25,7 @@ import { MAX_ENTRIES_PER_APPEND, MAX_SNAPSHOT_BYTES, type RaftMessage } from './
  *      └──── a leader of this term, a newer term, time ────────┴──── a newer term, no quorum, storage full
  *
  * What the caller owes:
- * - `now` of a clock that never goes back and counts suspension; two replicas' clocks differ in rate by no more than
- *   timing.clockDriftMax each way. Nothing else is assumed of clocks, and only leases depend on it.
+ * - `now` of a clock that never goes back. Safety assumes nothing else of clocks.
  * - a `tick` at `nextDeadlineMs`; late ticks cost liveness, never safety.
  * - effects carried out in their order. `persist`: written in order, and acknowledged by `persisted` once it is durable;
  *   what must not be said before that is kept back here, so `send` may always go out at once, and lost, doubled,
@@ -36,21 +35,19 @@ import { MAX_ENTRIES_PER_APPEND, MAX_SNAPSHOT_BYTES, type RaftMessage } from './
  *   never come back under its old id.
  *
  * What it promises: at most one leader in a term; entries that are committed stay; replicas apply the same entries
- * in the same order; a `readReady` index covers every command completed before the read began.
+ * in the same order.
  *
- * Replication is thrifty (Moraru, Andersen, Kaminsky 2013): entries and rounds for reads go at once to the followers that
+ * Replication is thrifty (Moraru, Andersen, Kaminsky 2013): entries go at once to the followers that
  * complete a quorum, the most advanced first, and to the others in one batch within CATCH_UP_MS. A follower that stalls
  * is overtaken by that batch and loses its place. Safety does not depend on it: any message may be late.
  *
- * Everything that waits is bounded: uncommitted bytes, bytes on their way to each follower, reads, snapshot parts.
+ * Everything that waits is bounded: uncommitted bytes, bytes on their way to each follower, snapshot parts.
  */
 export interface RaftTiming {
   readonly heartbeatMs: number;
   /** A follower that hears nothing for a random time in between seeks election; below the first it helps nobody else. */
   readonly electionTimeoutMinMs: number;
   readonly electionTimeoutMaxMs: number;
-  /** By how much any clock may be fast or slow, as a fraction of 1. */
-  readonly clockDriftMax: number;
 }
 
 /** For a local network; the lowest that stood a busy machine without false elections should be kept well clear of. */
@@ -58,7 +55,6 @@ export const DEFAULT_RAFT_TIMING: RaftTiming = {
   heartbeatMs: 40,
   electionTimeoutMinMs: 200,
   electionTimeoutMaxMs: 400,
-  clockDriftMax: 0.05,
 };
 
 /** Of commands that no majority has yet; further ones are refused. */
@@ -68,7 +64,6 @@ export const APPEND_BYTES = 256 * 1024;
 /** Appends on their way to one follower: what it has not taken, it will have to hold. */
 export const MAX_INFLIGHT_APPENDS = 16;
 export const MAX_INFLIGHT_BYTES = 8 * 1024 * 1024;
-export const MAX_WAITING_READS = 65_536;
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 const SNAPSHOT_WINDOW_BYTES = 4 * SNAPSHOT_CHUNK_BYTES;
 /** A learner this near the end of the log may become a voter: it will not hold up commits for long. */
@@ -104,8 +99,6 @@ export type ConfigurationChange =
   | { kind: 'addLearner'; id: ReplicaId }
   /** A learner becomes a voter. */
   | { kind: 'promote'; id: ReplicaId }
-  /** A voter becomes a learner. */
-  | { kind: 'demote'; id: ReplicaId }
   | { kind: 'remove'; id: ReplicaId };
 
 export type RaftEvent =
@@ -113,9 +106,6 @@ export type RaftEvent =
   | { kind: 'message'; from: ReplicaId; message: RaftMessage }
   | { kind: 'propose'; id: number; data: Uint8Array }
   | { kind: 'configure'; id: number; change: ConfigurationChange }
-  /** isLeaseEnough: the clock assumption may be relied on; else a majority is asked. */
-  | { kind: 'read'; id: number; isLeaseEnough: boolean }
-  | { kind: 'transfer'; to: ReplicaId }
   /** All persist effects up to this sequence are durable. */
   | { kind: 'persisted'; sequence: number }
   /** What is to be persisted waits for room; it is not lost. */
@@ -135,8 +125,7 @@ export interface PersistBatch {
   readonly entries: readonly LogEntry[];
 }
 
-export type RefusalReason =
-  'notLeader' | 'transferring' | 'storageFull' | 'overloaded' | 'tooLarge' | 'notNow';
+export type RefusalReason = 'notLeader' | 'storageFull' | 'overloaded' | 'tooLarge' | 'notNow';
 
 export type RaftEffect =
   | { kind: 'send'; to: ReplicaId; message: RaftMessage }
@@ -146,9 +135,6 @@ export type RaftEffect =
   /** The proposal got this place; whether it stays there shows when that index is applied. */
   | { kind: 'proposed'; id: number; index: number; term: number }
   | { kind: 'refused'; id: number; reason: RefusalReason; leader: ReplicaId }
-  /** All up to `index` is applied by the effects so far: the read may be served. */
-  | { kind: 'readReady'; id: number; index: number }
-  | { kind: 'readRefused'; id: number; reason: RefusalReason; leader: ReplicaId }
   | { kind: 'role'; role: RaftRole; term: number; leader: ReplicaId };
 
 export interface RaftOptions {
@@ -181,13 +167,6 @@ interface Progress {
   inflight: { last: number; bytes: number }[];
   inflightBytes: number;
   transfer: { snapshot: RaftSnapshot; checksum: number; acked: number; sent: number } | null;
-}
-
-interface PendingRead {
-  readonly id: number;
-  index: number;
-  /** 0: none begun yet. */
-  round: number;
 }
 
 interface SnapshotAssembly {
@@ -246,12 +225,7 @@ export class Raft {
   #quorumSentMs = 0;
   /** The first entry of this leader's term. */
   #termStart = 0;
-  #reads: PendingRead[] = [];
-  #transferTo: ReplicaId = NO_REPLICA;
-  #transferDeadlineMs = 0;
   #uncommittedBytes = 0;
-  /** A timeoutNow may come late, so after it this term's leases are worth nothing. */
-  #isLeaseForfeit = false;
 
   #isHardStateDirty = false;
   #truncateFrom: number | null = null;
@@ -348,12 +322,6 @@ export class Raft {
       case 'configure':
         this.#configure(event.id, event.change);
         break;
-      case 'read':
-        this.#read(event.id, event.isLeaseEnough);
-        break;
-      case 'transfer':
-        this.#beginTransfer(event.to);
-        break;
       case 'persisted':
         this.#markPersisted(event.sequence);
         break;
@@ -390,7 +358,7 @@ export class Raft {
     return lastTerm > ownTerm || (lastTerm === ownTerm && lastIndex >= ownIndex);
   }
 
-  /** Dissertation section 4.2.3: while there may be a leader nobody is helped to depose it; leases rest on this. */
+  /** Dissertation section 4.2.3: while there may be a leader nobody is helped to depose it. */
   protected isLoyal(nowMs: number, lastHeardMs: number): boolean {
     return this.#role === RaftRole.Leader || nowMs < lastHeardMs + this.#timing.electionTimeoutMinMs;
   }
@@ -435,30 +403,6 @@ export class Raft {
     return answeredRound >= round;
   }
 
-  /** Section 6.4: until an entry of its term is committed a leader does not know what is. */
-  protected mayServeReads(): boolean {
-    return this.#commit >= this.#termStart;
-  }
-
-  /** Section 6.4: a read is current when a majority has acknowledged a heartbeat begun after it. */
-  protected isRoundAnswered(round: number, quorumRound: number): boolean {
-    return round !== 0 && quorumRound >= round;
-  }
-
-  /**
-   * For how long after the start of an acknowledged round no other can be elected, by this clock: the followers wait
-   * electionTimeoutMinMs by clocks that may be fast while ours is slow.
-   */
-  protected leaseMs(): number {
-    const { electionTimeoutMinMs, clockDriftMax } = this.#timing;
-    return (electionTimeoutMinMs * (1 - clockDriftMax)) / (1 + clockDriftMax);
-  }
-
-  /** A forced election asks nobody for loyalty, so leases end where one may have been called for. */
-  protected areLeasesGood(isForfeit: boolean): boolean {
-    return !isForfeit;
-  }
-
   /** Dissertation section 4.1, with its correction of 2015: the last change, and one entry of this term, are committed. */
   protected mayChangeConfiguration(lastChange: number, commit: number, termStart: number): boolean {
     return lastChange <= commit && termStart <= commit;
@@ -479,8 +423,6 @@ export class Raft {
       this.#becomeFollower(this.#term, NO_REPLICA);
       return;
     }
-    if (this.#transferTo !== NO_REPLICA && this.#nowMs >= this.#transferDeadlineMs)
-      this.#transferTo = NO_REPLICA;
     this.#catchUpDeadlineMs = this.#nowMs;
     this.#startRound();
   }
@@ -601,8 +543,6 @@ export class Raft {
     this.#quorumRound = 0;
     this.#quorumSentMs = this.#nowMs;
     this.#rounds = [];
-    this.#transferTo = NO_REPLICA;
-    this.#isLeaseForfeit = false;
     this.#termStart = this.#log.lastIndex + 1;
     this.#uncommittedBytes = 0;
     for (let index = this.#applied + 1; index < this.#termStart; index++) {
@@ -615,28 +555,11 @@ export class Raft {
   }
 
   #setRole(role: RaftRole): void {
-    if (this.#role === RaftRole.Leader && role !== RaftRole.Leader) {
-      for (const { id } of this.#reads) this.#refuseRead(id, 'notLeader');
-      this.#reads = [];
-      this.#progress = new Map();
-    }
+    if (this.#role === RaftRole.Leader && role !== RaftRole.Leader) this.#progress = new Map();
     this.#applyDeadlineMs = null;
     this.#role = role;
     this.#hasKnownLeader ||= this.#leader !== NO_REPLICA;
     this.#effects.push({ kind: 'role', role, term: this.#term, leader: this.#leader });
-  }
-
-  #beginTransfer(to: ReplicaId): void {
-    if (this.#role !== RaftRole.Leader || to === this.id || !this.configuration.voters.includes(to)) return;
-    this.#transferTo = to;
-    this.#transferDeadlineMs = this.#nowMs + this.#timing.electionTimeoutMaxMs;
-    this.#completeTransfer();
-  }
-
-  #completeTransfer(): void {
-    if (this.#progress.get(this.#transferTo)?.match !== this.#log.lastIndex) return;
-    this.#isLeaseForfeit = true;
-    this.#send(this.#transferTo, { kind: 'timeoutNow', term: this.#term });
   }
 
   /** Gives up office in favour of who has most. */
@@ -864,7 +787,6 @@ export class Raft {
 
   #reasonAgainst(bytes: number): RefusalReason | null {
     if (this.#role !== RaftRole.Leader) return 'notLeader';
-    if (this.#transferTo !== NO_REPLICA) return 'transferring';
     if (this.#isStorageFull) return 'storageFull';
     if (bytes > MAX_COMMAND_BYTES) return 'tooLarge';
     if (this.#uncommittedBytes + bytes > MAX_UNCOMMITTED_BYTES) return 'overloaded';
@@ -901,7 +823,6 @@ export class Raft {
       progress.transfer = null;
     }
     progress.next = Math.max(progress.next, progress.match + 1);
-    if (from === this.#transferTo) this.#completeTransfer();
   }
 
   #receiveRejected(progress: Progress, message: RaftMessage & { kind: 'rejected' }): void {
@@ -1095,9 +1016,6 @@ export class Raft {
         if (!isLearner || lag > PROMOTION_LAG_ENTRIES) return null;
         return { voters: [...voters, id], learners: without(learners) };
       }
-      case 'demote':
-        if (!isVoter || voters.length === 1) return null;
-        return { voters: without(voters), learners: [...learners, id] };
       case 'remove':
         if ((!isVoter && !isLearner) || (isVoter && voters.length === 1)) return null;
         return { voters: without(voters), learners: without(learners) };
@@ -1130,40 +1048,12 @@ export class Raft {
     }
   }
 
-  #read(id: number, isLeaseEnough: boolean): void {
-    if (this.#role !== RaftRole.Leader || this.#reads.length >= MAX_WAITING_READS) {
-      this.#refuseRead(id, this.#role === RaftRole.Leader ? 'overloaded' : 'notLeader');
-      return;
-    }
-    const hasLease =
-      this.areLeasesGood(this.#isLeaseForfeit) && this.#nowMs < this.#quorumSentMs + this.leaseMs();
-    if (this.#isAlone || (isLeaseEnough && hasLease && this.#quorumRound > 0)) {
-      if (this.mayServeReads()) {
-        this.#applyCommitted();
-        this.#effects.push({ kind: 'readReady', id, index: this.#commit });
-        return;
-      }
-    }
-    this.#reads.push({ id, index: 0, round: 0 });
-  }
-
-  #refuseRead(id: number, reason: RefusalReason): void {
-    this.#effects.push({ kind: 'readRefused', id, reason, leader: this.#leader });
-  }
-
-  /** A new round of heartbeats; it confirms all reads that came before it. */
+  /** A new round of heartbeats. */
   #startRound(): void {
     this.#round++;
     this.#rounds.push({ round: this.#round, sentMs: this.#nowMs });
     if (this.#rounds.length > MAX_REMEMBERED_ROUNDS) this.#rounds.shift();
     this.#heartbeatDeadlineMs = this.#nowMs + this.#timing.heartbeatMs;
-    if (this.mayServeReads()) {
-      for (const read of this.#reads) {
-        if (read.round !== 0) continue;
-        read.round = this.#round;
-        read.index = this.#commit;
-      }
-    }
     this.#broadcast();
     this.#advanceQuorumRound();
   }
@@ -1183,24 +1073,6 @@ export class Raft {
     this.#quorumRound = round;
     while (this.#rounds.length > 0 && this.#rounds[0]!.round <= round) {
       this.#quorumSentMs = this.#rounds.shift()!.sentMs;
-    }
-  }
-
-  #serveReads(): void {
-    if (this.#reads.length === 0 || !this.mayServeReads()) return;
-    let served = 0;
-    while (
-      served < this.#reads.length &&
-      this.isRoundAnswered(this.#reads[served]!.round, this.#quorumRound)
-    ) {
-      const { id, index } = this.#reads[served++]!;
-      this.#effects.push({ kind: 'readReady', id, index });
-    }
-    this.#reads.splice(0, served);
-    // One round at a time: reads that come meanwhile share the next.
-    if (this.#reads.length > 0 && this.#reads[0]!.round === 0) {
-      this.#startRound();
-      if (this.isRoundAnswered(this.#reads[0]!.round, this.#quorumRound)) this.#serveReads();
     }
   }
 
@@ -1309,7 +1181,6 @@ export class Raft {
     }
     if (this.#role === RaftRole.Leader) this.#broadcast();
     if (this.#applyDeadlineMs === null) this.#applyCommitted();
-    if (this.#role === RaftRole.Leader) this.#serveReads();
     this.#save();
     for (const one of this.#held) if (one.sequence < 0) one.sequence = this.#issued;
     this.#releaseHeld();

@@ -21,12 +21,7 @@ export interface ReplicaHostOptions {
   readonly failed: (error: unknown) => void;
 }
 
-/**
- * Gives a replica on this host its clock and its folder.
- *
- * The clock does not count the time that a host is suspended. So a group whose hosts may be suspended must not read
- * by lease; those that ask a majority (isLeaseEnough: false) assume nothing of clocks.
- */
+/** Gives a replica on this host its clock and its folder. */
 export class ReplicaHost {
   readonly #options: ReplicaHostOptions;
   readonly #storage: FileStorage;

@@ -16,8 +16,6 @@ import { SlidingMap } from './sliding-map.js';
 /** What a group agrees on. Deterministic: the same commands give the same state and the same results. */
 export interface StateMachine {
   apply(command: Uint8Array, index: number): Uint8Array;
-  /** Reads only. */
-  query(question: Uint8Array): Uint8Array;
   snapshot(): Uint8Array;
   restore(snapshot: Uint8Array): void;
 }
@@ -36,9 +34,7 @@ export type ReplicaEvent =
   | { kind: 'tick' }
   | { kind: 'frame'; frame: Uint8Array }
   | { kind: 'propose'; id: number; command: Uint8Array }
-  | { kind: 'query'; id: number; question: Uint8Array; isLeaseEnough: boolean }
   | { kind: 'configure'; id: number; change: ConfigurationChange }
-  | { kind: 'transfer'; to: ReplicaId }
   | { kind: 'stored' }
   | { kind: 'noRoom' }
   | { kind: 'room' };
@@ -76,7 +72,6 @@ export class Replica {
   #nowMs: number;
   /** Index -> the proposal that got it. */
   readonly #proposals = new SlidingMap<{ id: number; term: number }>();
-  readonly #questions = new Map<number, Uint8Array>();
   #bytesSinceSnapshot = 0;
   #appliedIndex: number;
   damagedFrames = 0;
@@ -133,10 +128,6 @@ export class Replica {
         break;
       case 'propose':
         this.#drive({ kind: 'propose', id: event.id, data: event.command });
-        break;
-      case 'query':
-        this.#questions.set(event.id, event.question);
-        this.#drive({ kind: 'read', id: event.id, isLeaseEnough: event.isLeaseEnough });
         break;
       case 'stored':
         this.#drive({ kind: 'persisted', sequence: this.#log.completed() });
@@ -200,16 +191,6 @@ export class Replica {
         this.#proposals.set(effect.index, { id: effect.id, term: effect.term });
         return;
       case 'refused':
-        this.#refuse(effect.id, effect.reason);
-        return;
-      case 'readReady': {
-        const question = this.#questions.get(effect.id)!;
-        this.#questions.delete(effect.id);
-        this.#effects.push({ kind: 'answer', id: effect.id, result: this.#machine.query(question) });
-        return;
-      }
-      case 'readRefused':
-        this.#questions.delete(effect.id);
         this.#refuse(effect.id, effect.reason);
         return;
       case 'role':

@@ -104,8 +104,7 @@ export type SwimEvent =
   /** Through any of these; it goes on trying those that it knows no member at. */
   | { kind: 'join'; addresses: readonly string[] }
   /** Says goodbye; the caller gives it a little time to be heard, then stops. */
-  | { kind: 'leave' }
-  | { kind: 'describe'; metadata: Uint8Array };
+  | { kind: 'leave' };
 
 export type SwimEffect =
   | { kind: 'send'; to: string; frame: Buffer }
@@ -248,12 +247,6 @@ export class Swim {
         break;
       case 'leave':
         this.#leave();
-        break;
-      case 'describe':
-        if (event.metadata.length > MAX_METADATA_BYTES)
-          throw new RangeError(`${event.metadata.length} bytes of metadata`);
-        this.#self.metadata = event.metadata;
-        this.#raiseIncarnation(this.#self.incarnation);
         break;
     }
     return this.#effects;

@@ -74,11 +74,6 @@ export class Failover {
     return [...this.#followers.values()].filter(({ isLost }) => !isLost).map(({ member }) => member);
   }
 
-  /** Under which this container is the primary, or follows it. */
-  get epoch(): number {
-    return this.#epoch;
-  }
-
   /** The number of the latest batch. */
   get sent(): number {
     return this.#sent;
@@ -87,11 +82,6 @@ export class Failover {
   /** Followers have all taken the batches up to this one. */
   get released(): number {
     return this.#released;
-  }
-
-  /** The latest batch that this follower has taken. */
-  get taken(): number {
-    return this.#taken;
   }
 
   /** Batches that the follower has still to take. */

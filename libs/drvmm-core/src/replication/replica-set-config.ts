@@ -102,10 +102,6 @@ export class ReplicaSetMachine implements StateMachine {
     return this.snapshot();
   }
 
-  query(): Uint8Array {
-    return this.snapshot();
-  }
-
   snapshot(): Uint8Array {
     return Buffer.from(JSON.stringify(this.#config));
   }

@@ -37,12 +37,13 @@ export const PRODUCTION_PARTS: GroupParts = {
   createService: (options) => new SyncService(options),
 };
 
-export const SIMULATED_RAFT_TIMING: RaftTiming = {
+const SIMULATED_RAFT_TIMING: RaftTiming = {
   heartbeatMs: 40,
   electionTimeoutMinMs: 200,
   electionTimeoutMaxMs: 400,
-  clockDriftMax: 0.05,
 };
+/** By how much any clock may be fast or slow, as a fraction of 1. */
+export const CLOCK_DRIFT_MAX = 0.05;
 /**
  * One for each group. With the first all lose patience at nearly the same time, so that candidates meet; with the last a
  * leader that is cut off believes in itself for long after there is another.
@@ -87,7 +88,7 @@ export class GroupSimulation {
       {
         replicas: nodes.map(replicaOn),
         leaseMs: CLIENT_LEASE_MS,
-        clockDriftMax: SIMULATED_RAFT_TIMING.clockDriftMax,
+        clockDriftMax: CLOCK_DRIFT_MAX,
         retryMs: CLIENT_RETRY_MS,
       },
       (from, to, frame) => {
@@ -116,15 +117,11 @@ export class GroupSimulation {
     return leader;
   }
 
-  /** Asks the leader for a change of members, or to hand over. */
+  /** Asks the leader for a change of members. */
   disturb(): void {
     const { random } = this.world;
     const { leader } = this;
     if (leader === undefined) return;
-    if (random.isLucky(0.4)) {
-      leader.step({ kind: 'transfer', to: replicaOn(random.pick(this.#hosts).node) });
-      return;
-    }
     // Several at once: all but the first are to be refused.
     for (let changes = random.pick([1, 1, 3]); changes > 0; changes--) this.#changeMembers(leader);
   }
@@ -137,7 +134,7 @@ export class GroupSimulation {
     if (learners.includes(id)) change = { kind: random.isLucky(0.8) ? 'promote' : 'remove', id };
     else if (voters.includes(id)) {
       if (voters.length <= 2) return;
-      change = { kind: random.isLucky(0.5) ? 'remove' : 'demote', id };
+      change = { kind: 'remove', id };
     }
     this.world.count('changesAsked');
     leader.step({ kind: 'configure', id: leader.nextId(), change });

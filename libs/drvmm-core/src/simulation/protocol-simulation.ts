@@ -4,12 +4,7 @@ import { deviceEpisode } from './device-world.js';
 import { diskEpisode } from './disk-world.js';
 import { type AsyncEpisode, EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
 import { type FaultKind, networkUnder } from './faults.js';
-import {
-  type GroupParts,
-  GroupSimulation,
-  PRODUCTION_PARTS,
-  SIMULATED_RAFT_TIMING,
-} from './group-simulation.js';
+import { CLOCK_DRIFT_MAX, type GroupParts, GroupSimulation, PRODUCTION_PARTS } from './group-simulation.js';
 import { type CreateKernel, IpcWorld } from './ipc-world.js';
 import { linkEpisode } from './link-world.js';
 import { type CreateSwim, MembershipSimulation } from './membership-simulation.js';
@@ -94,7 +89,7 @@ class ProtocolSimulation {
 
   constructor(options: ProtocolSimulationOptions) {
     this.#options = options;
-    const drift = options.faults.includes('skew') ? SIMULATED_RAFT_TIMING.clockDriftMax : 0;
+    const drift = options.faults.includes('skew') ? CLOCK_DRIFT_MAX : 0;
     const world = new World(options.seed, options.nodes, drift);
     this.#world = world;
     this.#membership =

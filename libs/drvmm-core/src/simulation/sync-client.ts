@@ -4,11 +4,9 @@ import { SlidingMap } from '../consensus/sliding-map.js';
 import {
   type Acknowledgement,
   encodeCommand,
-  encodeQuestion,
   type SessionId,
   type SyncCommand,
   type SyncOperation,
-  type SyncQuestion,
   type SyncResult,
   SyncStatus,
   syncResult,
@@ -30,8 +28,7 @@ import { decodeSyncFrame, encodeSyncFrame, type SyncFrame } from './sync-frame.j
 export type SyncClientEvent =
   | { kind: 'tick' }
   | { kind: 'frame'; frame: Uint8Array }
-  | { kind: 'operate'; id: number; operation: SyncOperation }
-  | { kind: 'ask'; id: number; question: SyncQuestion; isLeaseEnough: boolean };
+  | { kind: 'operate'; id: number; operation: SyncOperation };
 
 export type SyncClientEffect =
   | { kind: 'send'; to: ReplicaId; frame: Buffer }
@@ -59,7 +56,7 @@ const MAX_PATIENCE_MS = 2_000;
 /** A grant is pushed; should that get lost, it is asked for. */
 const POLL_MS = 1_000;
 const PAUSE_MS = 30;
-/** Operations and questions in progress at a time. */
+/** Operations in progress at a time. */
 export const MAX_CLIENT_CALLS = 64;
 /** Operations that are waiting, for a lock, say: beyond it none that may have to wait is taken, but what frees others is. */
 export const MAX_CLIENT_WAITS = 192;
@@ -68,7 +65,7 @@ const WINDOW = 128;
 const MAX_REMEMBERED_REQUESTS = 16;
 const MAX_FIRST_REQUEST = 2 ** 50;
 
-type CallEvent = SyncClientEvent & { kind: 'operate' | 'ask' };
+type CallEvent = SyncClientEvent & { kind: 'operate' };
 
 /** Something that is asked until there is a response. */
 interface Call {
@@ -110,7 +107,6 @@ export class SyncClient {
   #lastSequence = 0;
   /** By sequence, in that order. */
   readonly #operations = new SlidingMap<Call>();
-  readonly #questions = new Set<Call>();
   readonly #requests = new SlidingMap<Request>();
   #waiting = 0;
   /** Opens the session, or renews it. */
@@ -153,7 +149,6 @@ export class SyncClient {
         this.#receive(event.frame);
         break;
       case 'operate':
-      case 'ask':
         this.#begin(event);
         break;
     }
@@ -162,7 +157,7 @@ export class SyncClient {
   }
 
   #begin(event: CallEvent): void {
-    const inFlight = this.#operations.size + this.#questions.size - this.#waiting;
+    const inFlight = this.#operations.size - this.#waiting;
     const isTooMuch =
       inFlight >= MAX_CLIENT_CALLS || (this.#waiting >= MAX_CLIENT_WAITS && mayHaveToWait(event));
     if (isTooMuch || this.#session === 0) {
@@ -170,10 +165,9 @@ export class SyncClient {
       this.#effects.push({ kind: 'result', id: event.id, result: syncResult(status) });
       return;
     }
-    const sequence = event.kind === 'operate' ? ++this.#lastSequence : 0;
+    const sequence = ++this.#lastSequence;
     const call = newCall(event, sequence);
-    if (event.kind === 'operate') this.#operations.set(sequence, call);
-    else this.#questions.add(call);
+    this.#operations.set(sequence, call);
     this.#send(call);
   }
 
@@ -184,7 +178,6 @@ export class SyncClient {
     if (this.#keeper !== null) this.#sendIfDue(this.#keeper);
     else this.#nextDueMs = this.#renewDueMs;
     for (const call of this.#operations.values()) this.#sendIfDue(call);
-    for (const call of this.#questions) this.#sendIfDue(call);
   }
 
   #sendIfDue(call: Call): void {
@@ -221,16 +214,6 @@ export class SyncClient {
 
   #frameOf({ event, sequence }: Call, request: number): Buffer {
     const { client, leaseMs } = this.#options;
-    if (event?.kind === 'ask') {
-      const { question, isLeaseEnough } = event;
-      return encodeSyncFrame({
-        kind: 'question',
-        client,
-        request,
-        isLeaseEnough,
-        question: encodeQuestion(question),
-      });
-    }
     const session = this.#session;
     let command: SyncCommand;
     if (event !== null) {
@@ -282,8 +265,7 @@ export class SyncClient {
     const { status } = result;
     if (call !== this.#keeper) {
       // Every operation renews the session that it is of.
-      if (call.sequence !== 0 && status !== SyncStatus.SessionExpired && status !== SyncStatus.Malformed)
-        this.#extend(sentMs);
+      if (status !== SyncStatus.SessionExpired && status !== SyncStatus.Malformed) this.#extend(sentMs);
       this.#conclude(call, result);
       return;
     }
@@ -336,8 +318,7 @@ export class SyncClient {
       return;
     }
     if (call.isWaiting) this.#waiting--;
-    if (call.sequence === 0) this.#questions.delete(call);
-    else this.#operations.delete(call.sequence);
+    this.#operations.delete(call.sequence);
     this.#forget(call);
     this.#effects.push({ kind: 'result', id, result });
   }
@@ -348,10 +329,9 @@ export class SyncClient {
 
   #lose(): void {
     const session = this.#session;
-    const unknown = [...this.#operations.values(), ...this.#questions].map(({ event }) => event!.id);
+    const unknown = [...this.#operations.values()].map(({ event }) => event!.id);
     this.#session = 0;
     this.#operations.clear();
-    this.#questions.clear();
     this.#requests.clear();
     this.#waiting = 0;
     this.#keeper = null;
@@ -383,9 +363,7 @@ const newCall = (event: CallEvent | null, sequence: number): Call => ({
   isWaiting: false,
 });
 
-function mayHaveToWait(event: CallEvent): boolean {
-  if (event.kind === 'ask') return false;
-  const { operation } = event;
+function mayHaveToWait({ operation }: CallEvent): boolean {
   return (
     operation.kind === 'enter' ||
     operation.kind === 'wait' ||

@@ -9,29 +9,19 @@ const VERSION = 1;
 export type SyncFrame =
   /** The command's time is set by the leader. */
   | { kind: 'command'; client: number; request: number; command: Uint8Array }
-  | { kind: 'question'; client: number; request: number; isLeaseEnough: boolean; question: Uint8Array }
   | { kind: 'answer'; request: number; result: SyncResult }
   /** Not done, or not known to be: ask `leader` (0: any other). */
   | { kind: 'elsewhere'; request: number; leader: ReplicaId }
   /** What was waiting has come to something. */
   | { kind: 'notice'; session: SessionId; sequence: number; result: SyncResult };
 
-const KINDS = [
-  'command',
-  'question',
-  'answer',
-  'elsewhere',
-  'notice',
-] as const satisfies readonly SyncFrame['kind'][];
+const KINDS = ['command', 'answer', 'elsewhere', 'notice'] as const satisfies readonly SyncFrame['kind'][];
 
 export function encodeSyncFrame(frame: SyncFrame): Buffer {
   const writer = bodyWriter();
   switch (frame.kind) {
     case 'command':
       writer.u32(frame.client).u64(frame.request).bytes(frame.command);
-      break;
-    case 'question':
-      writer.u32(frame.client).u64(frame.request).u8(Number(frame.isLeaseEnough)).bytes(frame.question);
       break;
     case 'answer':
       writeResult(writer.u64(frame.request), frame.result);
@@ -68,14 +58,6 @@ function readSyncFrame(kind: SyncFrame['kind'] | undefined, reader: ByteReader):
   switch (kind) {
     case 'command':
       return { kind, client: reader.u32(), request: reader.u64(), command: reader.bytes(MAX_COMMAND_BYTES) };
-    case 'question':
-      return {
-        kind,
-        client: reader.u32(),
-        request: reader.u64(),
-        isLeaseEnough: reader.boolean(),
-        question: reader.bytes(MAX_COMMAND_BYTES),
-      };
     case 'answer':
       return { kind, request: reader.u64(), result: readResult(reader) };
     case 'elsewhere':

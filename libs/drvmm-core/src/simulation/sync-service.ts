@@ -4,7 +4,6 @@ import { SlidingMap } from '../consensus/sliding-map.js';
 import { SyncMachine } from '../sync/sync-machine.js';
 import {
   decodeCommand,
-  decodeQuestion,
   decodeResult,
   encodeCommand,
   SyncStatus,
@@ -48,7 +47,6 @@ export class SyncService {
   /** Of this replica's time in office; null out of it. */
   #office: { term: number; groupMs: number; ownMs: number } | null = null;
   #effects: SyncServiceEffect[] = [];
-  damagedFrames = 0;
 
   constructor(options: SyncServiceOptions) {
     this.#machine = options.machine ?? new SyncMachine();
@@ -57,10 +55,6 @@ export class SyncService {
 
   get replica(): Replica {
     return this.#replica;
-  }
-
-  get machine(): SyncMachine {
-    return this.#machine;
   }
 
   get nextDeadlineMs(): number {
@@ -113,7 +107,7 @@ export class SyncService {
   #receive(bytes: Uint8Array, nowMs: number): void {
     try {
       const frame = decodeSyncFrame(bytes);
-      if (frame.kind !== 'command' && frame.kind !== 'question') throw new CodecGarbage(`a ${frame.kind}`);
+      if (frame.kind !== 'command') throw new CodecGarbage(`a ${frame.kind}`);
       this.#holdOffice(nowMs);
       if (this.#office === null || this.#pending.size >= MAX_PENDING) {
         const { leader, id } = this.#replica.raft;
@@ -127,19 +121,12 @@ export class SyncService {
       this.#ask(frame, nowMs);
     } catch (error) {
       if (!(error instanceof CodecGarbage)) throw error;
-      this.damagedFrames++;
     }
   }
 
-  #ask(frame: SyncFrame & { kind: 'command' | 'question' }, nowMs: number): void {
+  #ask(frame: SyncFrame & { kind: 'command' }, nowMs: number): void {
     const { client, request } = frame;
     const id = --this.#lastId;
-    if (frame.kind === 'question') {
-      decodeQuestion(frame.question);
-      this.#pending.set(-id, { client, request, opens: false });
-      this.#drive({ kind: 'query', id, question: frame.question, isLeaseEnough: frame.isLeaseEnough }, nowMs);
-      return;
-    }
     const { groupMs, ownMs } = this.#office!;
     const command = decodeCommand(frame.command);
     if (command.kind === 'renew' || command.kind === 'operate') this.#remember(command.session, client);

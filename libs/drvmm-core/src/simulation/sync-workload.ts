@@ -49,7 +49,7 @@ export class SyncWorkload {
   readonly #registerUses: number[] = new Array(REGISTERS).fill(0);
   readonly #highestToken = new Map<string, number>();
   isOpen = true;
-  /** False where clocks jump: nobody reads by lease or takes its session for alive. All else must hold there too. */
+  /** False where clocks jump: nobody takes its session for alive. All else must hold there too. */
   trustsClocks = true;
 
   constructor(
@@ -316,16 +316,11 @@ export class WorkloadClient {
 
   #actOnce(): void {
     const { random } = this.workload.world;
-    if (this.#client.session === 0 || this.#asked.size >= 2 * OUTSTANDING) return;
-    if (this.#asked.size >= OUTSTANDING) {
-      // Whoever waits for its writes goes on reading: that is how a leader that is one no more is found out.
-      this.#useRegister(true);
-      return;
-    }
+    if (this.#client.session === 0 || this.#asked.size >= OUTSTANDING) return;
     const dice = random.next();
     if (dice < 0.3) this.#releaseOne();
     else if (dice < 0.5) this.#acquire();
-    else this.#useRegister(random.isLucky(0.4));
+    else this.#useRegister();
   }
 
   #acquire(): void {
@@ -349,13 +344,11 @@ export class WorkloadClient {
     );
   }
 
-  #useRegister(isRead: boolean): void {
+  #useRegister(): void {
     const { random } = this.workload.world;
     const { name, isCounter } = this.workload.registerName();
-    if (isRead) {
-      const id = this.#note({ kind: 'register', name, input: { kind: 'read' } });
-      const isLeaseEnough = random.isLucky(0.5) && this.workload.trustsClocks;
-      this.#step({ kind: 'ask', id, question: { kind: 'read', name }, isLeaseEnough });
+    if (random.isLucky(0.4)) {
+      this.#operate({ kind: 'read', name }, { kind: 'register', name, input: { kind: 'read' } });
       return;
     }
     if (isCounter) {

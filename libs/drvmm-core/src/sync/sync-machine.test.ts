@@ -5,7 +5,6 @@ import {
   type Acknowledgement,
   decodeResult,
   encodeCommand,
-  encodeQuestion,
   GateMode,
   type SyncOperation,
   SyncStatus,
@@ -71,9 +70,7 @@ class Bench {
   }
 
   read(name: string): string {
-    return Buffer.from(
-      decodeResult(this.machine.query(encodeQuestion({ kind: 'read', name }))).value,
-    ).toString();
+    return Buffer.from(this.do(this.open(), { kind: 'read', name }).value).toString();
   }
 
   #apply(command: Parameters<typeof encodeCommand>[0]) {
@@ -157,7 +154,7 @@ describe('a lock', () => {
     const bench = new Bench();
     const a = bench.open();
     const { token } = bench.acquire(a, 'leader');
-    const response = decodeResult(bench.machine.query(encodeQuestion({ kind: 'holders', name: 'leader' })));
+    const response = bench.machine.holdersOf('leader')[0]!;
     expect(response.token).toBe(token);
     expect(Buffer.from(response.value).toString()).toBe(`of ${a}`);
   });

@@ -3,7 +3,6 @@ import type { StateMachine } from '../consensus/replica.js';
 import {
   type Acknowledgement,
   decodeCommand,
-  decodeQuestion,
   encodeResult,
   GateMode,
   MAX_LEASE_MS,
@@ -147,16 +146,6 @@ export class SyncMachine implements StateMachine {
   perform(command: SyncCommand, index: number): SyncResult {
     this.#advance(command.timeMs);
     return this.#perform(command, index);
-  }
-
-  query(bytes: Uint8Array): Uint8Array {
-    const question = decodeQuestion(bytes);
-    if (question.kind === 'read') {
-      const value = this.#registers.get(question.name);
-      return encodeResult(syncResult(SyncStatus.Done, value === undefined ? 0 : 1, value ?? EMPTY));
-    }
-    const first = this.#gates.get(question.name)?.holders[0];
-    return encodeResult(syncResult(SyncStatus.Done, first?.token ?? 0, first?.value ?? EMPTY));
   }
 
   /** The result of an operation done before. */
@@ -333,6 +322,8 @@ export class SyncMachine implements StateMachine {
         return this.#signal(operation.name, operation.isAll);
       case 'cancel':
         return this.#cancel(session, operation.target);
+      case 'read':
+        return syncResult(SyncStatus.Done, 0, this.#registers.get(operation.name));
       default:
         return this.#register(session, operation);
     }

@@ -37,7 +37,8 @@ export type SyncOperation =
   | { kind: 'write'; name: string; value: Uint8Array; lock: string; fence: number }
   | { kind: 'compareAndSet'; name: string; expected: Uint8Array; value: Uint8Array }
   /** Adds to a number, and returns the sum. */
-  | { kind: 'add'; name: string; amount: number };
+  | { kind: 'add'; name: string; amount: number }
+  | { kind: 'read'; name: string };
 
 /** All operations of a session up to `acknowledged` have their results but those `awaited`, in ascending order. */
 export interface Acknowledgement {
@@ -61,8 +62,6 @@ export type SyncCommand =
       sequence: number;
       operation: SyncOperation;
     } & Acknowledgement);
-
-export type SyncQuestion = { kind: 'read'; name: string } | { kind: 'holders'; name: string };
 
 export enum SyncStatus {
   Done = 0,
@@ -108,6 +107,7 @@ const OPERATIONS = [
   'write',
   'compareAndSet',
   'add',
+  'read',
 ] as const satisfies readonly SyncOperation['kind'][];
 const COMMANDS = [
   'open',
@@ -219,6 +219,9 @@ function writeOperation(writer: ByteWriter, operation: SyncOperation): void {
     case 'add':
       writer.text(operation.name).u32(operation.amount);
       break;
+    case 'read':
+      writer.text(operation.name);
+      break;
   }
 }
 
@@ -250,23 +253,11 @@ function readOperation(reader: ByteReader): SyncOperation {
       return { kind, name: name(), expected: value(), value: value() };
     case 'add':
       return { kind, name: name(), amount: reader.u32() };
+    case 'read':
+      return { kind, name: name() };
     case undefined:
       throw new CodecGarbage('an operation of an unknown kind');
   }
-}
-
-export const encodeQuestion = ({ kind, name }: SyncQuestion): Buffer =>
-  new ByteWriter()
-    .u8(kind === 'read' ? 0 : 1)
-    .text(name)
-    .finish();
-
-export function decodeQuestion(bytes: Uint8Array): SyncQuestion {
-  const reader = new ByteReader(bytes);
-  const kind = reader.boolean() ? 'holders' : 'read';
-  const name = reader.text(MAX_NAME_BYTES);
-  reader.end();
-  return { kind, name };
 }
 
 /** Status, token, length of the value. */

@@ -30,7 +30,6 @@ const TIMING = {
   heartbeatMs: 100,
   electionTimeoutMinMs: 500,
   electionTimeoutMaxMs: 1_000,
-  clockDriftMax: 0.05,
 };
 
 /** The consensus group that keeps the configuration, as one container sees it: its own part in it, and the way to whoever leads. */
