@@ -88,22 +88,14 @@ export class Shell {
         exitCode: EXIT_USAGE,
       });
     }
-    const lines = createInterface({ input: this.stdin, output: this.stderr });
-    try {
-      const reply = await lines.question(`${question} [y/N] `, { signal: this.#untilInterrupted(lines) });
-      if (!/^y(es)?$/i.test(reply.trim())) throw new Exit(1);
-    } finally {
-      lines.close();
-    }
+    using lines = createInterface({ input: this.stdin, output: this.stderr });
+    const reply = await lines.question(`${question} [y/N] `, { signal: this.#untilInterrupted(lines) });
+    if (!/^y(es)?$/i.test(reply.trim())) throw new Exit(1);
   }
 
   async ask(question: string): Promise<string> {
-    const lines = createInterface({ input: this.stdin, output: this.stderr });
-    try {
-      return (await lines.question(question, { signal: this.#untilInterrupted(lines) })).trim();
-    } finally {
-      lines.close();
-    }
+    using lines = createInterface({ input: this.stdin, output: this.stderr });
+    return (await lines.question(question, { signal: this.#untilInterrupted(lines) })).trim();
   }
 
   #untilInterrupted(lines: { on(event: 'SIGINT', listener: () => void): unknown }): AbortSignal {

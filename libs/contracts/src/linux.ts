@@ -309,7 +309,6 @@ export const LinuxServices = {
     result: z.array(TaskUsage),
   },
 } as const;
-export type LinuxService = keyof typeof LinuxServices;
 
 /** Begins the key of a device that a file of the Container Device Interface describes. Its qualified name follows. */
 export const CDI_PREFIX = 'cdi:';

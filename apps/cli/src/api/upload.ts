@@ -55,33 +55,29 @@ export async function assertFormat(
   path: string,
   { programFormat: format, nativePrograms }: DvosCapabilities,
 ): Promise<void> {
-  const file = await open(path);
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
-    const head = buffer.toString('latin1', 0, bytesRead);
-    if (nativePrograms && DOS_SHEBANG.test(head)) {
-      throw new DrvsError(
-        format.errorCode,
-        `${path} has Windows line ends (CRLF), so Linux cannot find its interpreter`,
-        {
-          hint: 'Save it with LF line ends, or convert it with dos2unix.',
-        },
-      );
-    }
-    if (head.startsWith(format.magic) || (nativePrograms && head.startsWith('#!'))) return;
-    const looksLike = head.startsWith('\x7fELF')
-      ? 'it is a Linux executable (ELF)'
-      : head.startsWith('#!')
-        ? 'it is a script'
-        : bytesRead === 0
-          ? 'it is empty'
-          : `it does not begin with ${nativePrograms ? '#!' : format.magic.replaceAll('\0', '\\0')}`;
-    throw new DrvsError(format.errorCode, `${path} is not ${format.name}: ${looksLike}`, {
-      hint: format.hint,
-    });
-  } finally {
-    await file.close();
+  await using file = await open(path);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
+  const head = buffer.toString('latin1', 0, bytesRead);
+  if (nativePrograms && DOS_SHEBANG.test(head)) {
+    throw new DrvsError(
+      format.errorCode,
+      `${path} has Windows line ends (CRLF), so Linux cannot find its interpreter`,
+      {
+        hint: 'Save it with LF line ends, or convert it with dos2unix.',
+      },
+    );
   }
+  if (head.startsWith(format.magic) || (nativePrograms && head.startsWith('#!'))) return;
+  const looksLike = head.startsWith('\x7fELF')
+    ? 'it is a Linux executable (ELF)'
+    : head.startsWith('#!')
+      ? 'it is a script'
+      : bytesRead === 0
+        ? 'it is empty'
+        : `it does not begin with ${nativePrograms ? '#!' : format.magic.replaceAll('\0', '\\0')}`;
+  throw new DrvsError(format.errorCode, `${path} is not ${format.name}: ${looksLike}`, {
+    hint: format.hint,
+  });
 }
 
 /** The files uploaded for one command. They are removed on disposal, unless a process has taken them over. */

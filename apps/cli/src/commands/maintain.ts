@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import type { RouteBody } from '@drvs/client';
 import type { MaintenanceOutcome, OperationView } from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
@@ -158,9 +159,6 @@ export async function runForNode(shell: Shell, command: string, node: string): P
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (bytes: Buffer) => shell.stderr.write(bytes));
   }
-  const code = await new Promise<number | null>((resolve, reject) => {
-    child.once('error', reject);
-    child.once('close', resolve);
-  });
+  const [code] = await once(child, 'close');
   return code === 0 ? null : `the command ended with ${code ?? 'a signal'}`;
 }

@@ -4,6 +4,7 @@ import { DrvsError } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { checkPortForward, forwardConnection } from '../api/port-link.js';
 import type { Shell } from '../shell.js';
+import { parsePid } from './process.js';
 
 const HOST = '127.0.0.1';
 
@@ -60,9 +61,4 @@ function addMapping(text: string, earlier: Mapping[] = []): Mapping[] {
   const mapping = { local: Number(first ?? second), port: Number(second) };
   if (mapping.port >= 1 && Math.max(mapping.local, mapping.port) <= 65_535) return [...earlier, mapping];
   throw new InvalidArgumentError('Write PORT or LOCAL:PORT, with ports from 1 to 65535.');
-}
-
-function parsePid(text: string): number {
-  if (!/^[1-9]\d{0,9}$/.test(text)) throw new InvalidArgumentError('It is not a pid.');
-  return Number(text);
 }

@@ -61,7 +61,6 @@ export interface DataFolder {
   root: string;
   stackFile: string;
   runFile: string;
-  lockFile: string;
   secrets: string;
   bootstrapFile: string;
   databasePasswordFile: string;
@@ -84,7 +83,6 @@ export function dataFolder(path: string): DataFolder {
     root,
     stackFile: join(root, 'stack.json'),
     runFile: join(root, 'run.json'),
-    lockFile: join(root, 'up.lock'),
     secrets,
     bootstrapFile: join(secrets, 'bootstrap.json'),
     databasePasswordFile: join(secrets, 'database-password'),

@@ -4,12 +4,18 @@
  */
 
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { chmod, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LOCAL_POWER_LINE_MAX_BYTES, type LocalPowerAnswer, LocalPowerRequest } from '@drvs/contracts';
+import {
+  LOCAL_POWER_LINE_MAX_BYTES,
+  type LocalPowerAnswer,
+  LocalPowerRequest,
+  valueOr,
+} from '@drvs/contracts';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { DataFolder } from './data-folder.js';
@@ -29,11 +35,10 @@ const offFile = (folder: DataFolder): string => join(folder.root, 'power.json');
 
 /** Nodes that were switched off: they stay so when the stack is stopped and started. */
 export function readSwitchedOff(folder: DataFolder): Set<string> {
-  try {
-    return new Set(OffFile.parse(JSON.parse(readFileSync(offFile(folder), 'utf8'))).off);
-  } catch {
-    return new Set();
-  }
+  return valueOr(
+    () => new Set(OffFile.parse(JSON.parse(readFileSync(offFile(folder), 'utf8'))).off),
+    new Set(),
+  );
 }
 
 export const writeSwitchedOff = (folder: DataFolder, names: Iterable<string>): Promise<void> =>
@@ -70,10 +75,7 @@ export class LocalPowerServer {
     });
     const before = process.umask(0o177);
     try {
-      await new Promise<void>((resolve, reject) => {
-        server.once('error', reject);
-        server.listen(path, resolve);
-      });
+      await once(server.listen(path), 'listening');
     } finally {
       process.umask(before);
     }

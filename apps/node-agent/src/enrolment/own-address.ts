@@ -15,14 +15,10 @@ export async function addressTowards(apiUrl: string): Promise<string> {
     return own.find((each) => each?.family === 'IPv4' && !each.internal)?.address ?? '127.0.0.1';
   }
   // Connecting a UDP socket chooses a route and sends nothing.
-  const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
-  try {
-    socket.connect(1, address);
-    await once(socket, 'connect');
-    return socket.address().address;
-  } finally {
-    socket.close();
-  }
+  await using socket = createSocket(family === 6 ? 'udp6' : 'udp4');
+  socket.connect(1, address);
+  await once(socket, 'connect');
+  return socket.address().address;
 }
 
 /** @throws DrvsError InvalidInput unless containers can listen on the address, and peers be sent to it */

@@ -120,10 +120,6 @@ export class DeviceBackEnd {
     return (inFlight ?? opening ?? reading ?? writing) ? call : 0;
   }
 
-  get open(): number {
-    return [...this.#devices.values()].filter(({ isOpen }) => isOpen).length;
-  }
-
   /** A request of the primary. `data` is copied. */
   request(asked: DeviceRequest, data: Uint8Array): void {
     const device = this.#devices.get(asked.device);

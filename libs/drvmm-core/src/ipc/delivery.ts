@@ -47,7 +47,6 @@ export class Delivery {
   }
 
   #take(peer: number, frame: Uint8Array): void {
-    this.#parts.counters.framesDelivered++;
     if (
       frame.length < HEADER_BYTES ||
       frame.length > MESSAGE_END + MAX_RIDING_BYTES ||

@@ -65,7 +65,7 @@ export interface IpcKernelOptions {
  */
 export class IpcKernel {
   readonly index: number;
-  readonly counters: IpcCounters = { localMessages: 0, framesSent: 0, framesDelivered: 0, framesDropped: 0 };
+  readonly counters: IpcCounters = { localMessages: 0, framesSent: 0, framesDropped: 0 };
   readonly #table = new ProcessTable();
   readonly #grants = new Grants(this.#table);
   readonly #parts: Parts;

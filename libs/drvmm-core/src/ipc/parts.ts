@@ -12,7 +12,6 @@ import type { Rendezvous } from './rendezvous.js';
 export interface IpcCounters {
   localMessages: number;
   framesSent: number;
-  framesDelivered: number;
   framesDropped: number;
 }
 

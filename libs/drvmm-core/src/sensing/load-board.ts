@@ -47,12 +47,11 @@ export interface KnownLoad {
 export interface LoadBoardOptions {
   /** Of this node, as membership knows it. */
   readonly name: string;
-  /** Older ones are forgotten, and those of nodes that are gone with them. Default 20,000. */
-  readonly ageMaxMs?: number;
   /** Of the averages. Default 4,000. */
   readonly timeConstantMs?: number;
 }
 
+/** Older loads are forgotten, and with them those of nodes that are gone. */
 export const MAX_AGE_MS = 20_000;
 const TIME_CONSTANT_MS = 4_000;
 /** Of other nodes; the oldest makes room. */
@@ -69,7 +68,6 @@ interface Held {
 
 export class LoadBoard implements MembershipRider {
   readonly #name: string;
-  readonly #ageMaxMs: number;
   readonly #averages: ReadonlyMap<keyof NodeLoad, DecayingAverage>;
   readonly #others = new Map<string, Held>();
   #own: Held | null = null;
@@ -77,7 +75,6 @@ export class LoadBoard implements MembershipRider {
 
   constructor(options: LoadBoardOptions) {
     this.#name = options.name;
-    this.#ageMaxMs = options.ageMaxMs ?? MAX_AGE_MS;
     const timeConstantMs = options.timeConstantMs ?? TIME_CONSTANT_MS;
     this.#averages = new Map(FIELDS.map((field) => [field, new DecayingAverage(timeConstantMs)]));
   }
@@ -90,11 +87,6 @@ export class LoadBoard implements MembershipRider {
       averaged[field] = average.value;
     }
     this.#own = { load: averaged as Record<keyof NodeLoad, number>, takenMs: nowMs };
-  }
-
-  /** What this node is like, on average of late; null before the first sample. */
-  get own(): NodeLoad | null {
-    return this.#own?.load ?? null;
   }
 
   /** The others, freshest first. */
@@ -138,7 +130,7 @@ export class LoadBoard implements MembershipRider {
   }
 
   #learn(name: string, held: Held, nowMs: number): void {
-    if (name === this.#name || nowMs - held.takenMs > this.#ageMaxMs) return;
+    if (name === this.#name || nowMs - held.takenMs > MAX_AGE_MS) return;
     const known = this.#others.get(name);
     if (known !== undefined && held.takenMs <= known.takenMs) return;
     if (known === undefined && this.#others.size >= MAX_KNOWN_LOADS) {
@@ -151,7 +143,7 @@ export class LoadBoard implements MembershipRider {
 
   #forget(nowMs: number): void {
     for (const [name, { takenMs }] of this.#others) {
-      if (nowMs - takenMs > this.#ageMaxMs) this.#others.delete(name);
+      if (nowMs - takenMs > MAX_AGE_MS) this.#others.delete(name);
     }
   }
 }

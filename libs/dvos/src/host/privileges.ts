@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type Localizable, msg } from '@drvs/contracts';
+import { type Localizable, msg, valueOr } from '@drvs/contracts';
 
 /**
  * What this agent can do to keep a container apart from the host and from other containers besides control groups:
@@ -146,9 +146,5 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
 }
 
 function readOr(path: string, otherwise: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return otherwise;
-  }
+  return valueOr(() => readFileSync(path, 'utf8'), otherwise);
 }

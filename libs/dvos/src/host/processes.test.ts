@@ -7,7 +7,6 @@ test('a process name with spaces and parentheses does not confuse the reading of
   const text = `42 (a) S (b) R 7 ${'0 '.repeat(9)}150 50 0 0 20 0 1 0 98765 1000 25 rest`;
   expect(parseStat(text)).toEqual({
     state: 'R',
-    parentPid: 7,
     cpuMs: 2_000,
     startTicks: 98_765,
     residentBytes: 25 * 4_096,

@@ -16,7 +16,6 @@ const PAGE_BYTES = 4_096;
 
 export interface ProcessStat {
   state: string;
-  parentPid: number;
   cpuMs: number;
   startTicks: number;
   residentBytes: number;
@@ -27,7 +26,6 @@ export function parseStat(text: string): ProcessStat {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return {
     state: fields[0] as string,
-    parentPid: Number(fields[1]),
     cpuMs: ((Number(fields[11]) + Number(fields[12])) * 1_000) / TICKS_PER_SECOND,
     startTicks: Number(fields[19]),
     residentBytes: Number(fields[21]) * PAGE_BYTES,

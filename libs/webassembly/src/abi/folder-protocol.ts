@@ -2,6 +2,7 @@
  * What VFS, on the primary, asks of the containers about the folders of their hosts. Both sides speak by posts; each request names all that
  * it is about, so that it can be made again.
  */
+import { valueOr } from '@drvs/contracts';
 import type { Message } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
@@ -50,11 +51,7 @@ export const FolderNames = z.array(z.string());
 
 /** @returns undefined when the data is not what it should be. */
 export function parseAs<T extends z.ZodType>(schema: T, data: Uint8Array): z.output<T> | undefined {
-  try {
-    return schema.parse(JSON.parse(Buffer.from(data).toString('utf8')));
-  } catch {
-    return undefined;
-  }
+  return valueOr(() => schema.parse(JSON.parse(Buffer.from(data).toString('utf8'))), undefined);
 }
 
 export function putFolderRequest(to: Message, kind: number, request: number): void {

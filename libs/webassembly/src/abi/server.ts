@@ -15,8 +15,6 @@ export interface Server {
   onMessage(message: Message, data: Uint8Array): void;
   /** `caller` has stopped waiting for its reply. */
   onCancelled?(caller: Endpoint): void;
-  /** Endpoint `endpoint` will never speak again: forget what it waits for. */
-  onGone?(endpoint: Endpoint): void;
 }
 
 /** A server's way out, given at its construction. */

@@ -11,6 +11,7 @@ import {
   type RpcContext,
   type RpcPeer,
   type StartProcess,
+  valueOr,
   withBody,
 } from '@drvs/contracts';
 import {
@@ -573,11 +574,7 @@ export class BatchContainer implements DvosContainer {
   }
 
   #kept(path: string): Uint8Array {
-    try {
-      return this.#storage!.vfs.readWhole(path, Number.POSITIVE_INFINITY);
-    } catch {
-      return NO_BYTES;
-    }
+    return valueOr(() => this.#storage!.vfs.readWhole(path, Number.POSITIVE_INFINITY), NO_BYTES);
   }
 
   // ---- peers

@@ -89,10 +89,7 @@ function signatures(types: readonly FunctionType[]): number[] {
   const first = new Map<string, number>();
   return types.map((type, index) => {
     const key = `${type.parameters.join()}>${type.results.join()}`;
-    const known = first.get(key);
-    if (known !== undefined) return known;
-    first.set(key, index);
-    return index;
+    return first.getOrInsert(key, index);
   });
 }
 

@@ -28,7 +28,6 @@ export const op = {
   i64Const: 0x42,
   f32Const: 0x43,
   f64Const: 0x44,
-  i32Eqz: 0x45,
   i32Eq: 0x46,
   i32Ne: 0x47,
   i32GtU: 0x4b,

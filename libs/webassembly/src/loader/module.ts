@@ -9,7 +9,7 @@ export interface ParsedModule {
   importedFunctions: ParsedImport[];
   /** type index of each function that the module defines */
   functions: number[];
-  tables: { raw: Range; elementType: number; size: number }[];
+  tables: { raw: Range; size: number }[];
   memories: Limits[];
   globals: { type: number; isMutable: boolean; initializer: Range }[];
   exports: { name: string; kind: number; index: number }[];
@@ -218,7 +218,7 @@ function readTable(parsed: ParsedModule, reader: BinaryReader): void {
       'Compile with -mno-reference-types.',
     );
   const size = readLimits(reader).minimum;
-  parsed.tables.push({ raw: { start, end: reader.at }, elementType, size });
+  parsed.tables.push({ raw: { start, end: reader.at }, size });
 }
 
 function readGlobal(parsed: ParsedModule, reader: BinaryReader): void {

@@ -6,6 +6,7 @@ import { op } from './instructions.js';
 import { external, type FunctionType, type ParsedModule, type Range, writeType } from './module.js';
 import { type SafePointContext, writeBody } from './safe-points.js';
 import { thunkOf } from './tail-calls.js';
+import { skipLocals } from './unwinding.js';
 
 export interface Rewritten {
   bytes: Uint8Array;
@@ -165,10 +166,7 @@ function movesStackPointer(module: ParsedModule): boolean {
 
 function codeStart(module: ParsedModule, body: Range): number {
   const reader = new BinaryReader(module.bytes, body.start, body.end);
-  for (let groups = reader.u32(); groups > 0; groups--) {
-    reader.u32();
-    reader.u8();
-  }
+  skipLocals(reader);
   return reader.at;
 }
 

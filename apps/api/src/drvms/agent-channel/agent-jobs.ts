@@ -1,4 +1,5 @@
 import { type AgentJob, AgentJobs, DrvsError, msg } from '@drvs/contracts';
+import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database } from '../../platform/database/database.js';
@@ -24,7 +25,7 @@ type DrvmJob = Exclude<AgentJob, 'process.migrate' | 'node.shutdown' | 'node.wit
 /** Does the jobs of the nodes whose channel this process holds. */
 @Injectable()
 export class AgentJobProcessor {
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #turns = new KeyedQueue();
 
   constructor(
     private readonly database: Database,
@@ -39,7 +40,7 @@ export class AgentJobProcessor {
     if (name === 'node.witness') return this.#witness(nodeId, data, signal);
     const drvmId = drvmOf(name, data);
     // One after another, as they were asked for: one that was given up is ended here, and what undoes it goes after it.
-    return this.#inTurn(`${nodeId}/${drvmId}`, () => this.#change(nodeId, name, data, signal));
+    return this.#turns.run(`${nodeId}/${drvmId}`, () => this.#change(nodeId, name, data, signal));
   }
 
   async #change(nodeId: string, name: DrvmJob, data: unknown, signal: AbortSignal): Promise<unknown> {
@@ -108,18 +109,6 @@ export class AgentJobProcessor {
       'StateConflict',
       msg`operation ${operationId} is not in progress: its job arrived too late`,
     );
-  }
-
-  async #inTurn<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#turns.get(key) ?? Promise.resolve();
-    const turn = before.then(work, work);
-    const settled = turn.catch(() => undefined);
-    this.#turns.set(key, settled);
-    try {
-      return await turn;
-    } finally {
-      if (this.#turns.get(key) === settled) this.#turns.delete(key);
-    }
   }
 }
 

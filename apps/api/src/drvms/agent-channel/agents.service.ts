@@ -3,7 +3,6 @@ import type { Duplex } from 'node:stream';
 import {
   AGENT_VERSION_HEADER,
   AgentEvents,
-  type AgentMethod,
   CONFIRM_EVENTS,
   type ContainerMethod,
   type ContainerState,
@@ -33,8 +32,6 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import type { z } from 'zod';
 import {
   AgentLink,
-  type AgentParams,
-  type AgentResult,
   type ContainerParams,
   type ContainerResult,
   type Reply,
@@ -124,16 +121,6 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     for (const link of this.links.all()) link.peer.close('the API is going down');
     await Promise.all(this.#work);
     this.#server.close();
-  }
-
-  /** @throws DrvsError NodeUnreachable, or the agent's error */
-  async call<M extends AgentMethod>(
-    nodeId: string,
-    method: M,
-    params: AgentParams<M>,
-    options: RpcCallOptions = {},
-  ): Promise<Reply<AgentResult<M>>> {
-    return (await this.links.reach(nodeId)).call(method, params, options);
   }
 
   /**

@@ -23,11 +23,7 @@ export class HeartbeatBatch<Beat> {
   readonly #writes = new SerialQueue();
 
   /** @param write returns the ids of the nodes that exist */
-  constructor(
-    private readonly write: (beats: ReadonlyMap<string, Beat>) => Promise<ReadonlySet<string>>,
-    private readonly gatherMs = GATHER_MS,
-    private readonly fewGatherMs = FEW_GATHER_MS,
-  ) {}
+  constructor(private readonly write: (beats: ReadonlyMap<string, Beat>) => Promise<ReadonlySet<string>>) {}
 
   /** @returns false when there is no such node any more */
   add(nodeId: string, beat: Beat): Promise<boolean> {
@@ -40,7 +36,7 @@ export class HeartbeatBatch<Beat> {
         this.#waiting.set(nodeId, { beat, settle: [{ resolve, reject }] });
       }
       if (this.#waiting.size >= MAX_BATCH_SIZE) this.#flush();
-      else this.#timer ??= setTimeout(() => this.#flush(), this.#wasLarge ? this.gatherMs : this.fewGatherMs);
+      else this.#timer ??= setTimeout(() => this.#flush(), this.#wasLarge ? GATHER_MS : FEW_GATHER_MS);
     });
   }
 

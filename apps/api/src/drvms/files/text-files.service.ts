@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { DrvsError, msg, type TextFileView } from '@drvs/contracts';
+import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { MAX_EDITED_BYTES, type SaveText } from './file-requests.js';
@@ -9,8 +10,8 @@ import { FilesService } from './files.service.js';
 /** Shows files as text, and saves edits unless the file has changed meanwhile. */
 @Injectable()
 export class TextFilesService {
-  /** By DRVM and path: the end of the last save that has begun. */
-  readonly #saves = new Map<string, Promise<unknown>>();
+  /** By DRVM and path. */
+  readonly #saves = new KeyedQueue();
 
   constructor(private readonly files: FilesService) {}
 
@@ -27,15 +28,7 @@ export class TextFilesService {
   /** @throws DrvsError StaleGeneration if the file is no longer that `version` */
   async save(actor: Actor, drvm: string, request: SaveText): Promise<TextFileView> {
     const { id } = await this.files.writable(actor, drvm);
-    const key = `${id}${request.path}`;
-    const save = () => this.#save(actor, id, request);
-    const saved = (this.#saves.get(key) ?? Promise.resolve()).then(save, save);
-    this.#saves.set(key, saved);
-    try {
-      return await saved;
-    } finally {
-      if (this.#saves.get(key) === saved) this.#saves.delete(key);
-    }
+    return this.#saves.run(`${id}${request.path}`, () => this.#save(actor, id, request));
   }
 
   async #save(actor: Actor, drvm: string, { path, text, version }: SaveText): Promise<TextFileView> {

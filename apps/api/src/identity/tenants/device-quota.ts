@@ -23,9 +23,8 @@ export async function devicesByTenant(
   });
   const used = new Map<string, Record<string, number>>();
   for (const { tenantId, device } of rows) {
-    const own = used.get(tenantId) ?? {};
+    const own = used.getOrInsert(tenantId, {});
     own[device.type] = (own[device.type] ?? 0) + 1;
-    used.set(tenantId, own);
   }
   return used;
 }

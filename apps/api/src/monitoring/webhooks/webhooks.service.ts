@@ -262,9 +262,8 @@ async function backlogsOf(tx: Transaction, rows: readonly { id: string }[]): Pro
   });
   const backlogs = new Map<string, Backlog>();
   for (const { webhookId, state, _count } of counts) {
-    const known = backlogs.get(webhookId) ?? { ...NOTHING };
+    const known = backlogs.getOrInsert(webhookId, { ...NOTHING });
     known[state as keyof Backlog] = _count;
-    backlogs.set(webhookId, known);
   }
   return backlogs;
 }

@@ -14,10 +14,9 @@ export const TableFile = z
 export async function readTableFile<Key extends string>(
   file: string,
   columns: Columns<Key>,
-  maxRows = MAX_IMPORT_ROWS,
 ): Promise<Table<Key>> {
   const { readTable } = await import('@drvs/input/tables');
-  return withinRowLimit(readTable(Buffer.from(file, 'base64'), columns), maxRows);
+  return withinRowLimit(readTable(Buffer.from(file, 'base64'), columns));
 }
 
 export function withinRowLimit<T extends { rows: unknown[] }>(table: T, maxRows = MAX_IMPORT_ROWS): T {

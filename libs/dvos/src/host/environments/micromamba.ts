@@ -7,6 +7,7 @@ import {
   msg,
   PackageSpec,
   type Platform,
+  valueOr,
 } from '@drvs/contracts';
 import { z } from 'zod';
 import { INSTALLER } from './sandbox.js';
@@ -141,11 +142,7 @@ export const unreachable = (reason: string): DrvsError =>
   });
 
 function jsonOrNull(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
+  return valueOr(() => JSON.parse(text), null);
 }
 
 const EXPORT_JSON =

@@ -11,8 +11,6 @@ const DEFAULT_TIMEOUT_MS = 120_000;
 export interface RuncOptions {
   timeoutMs?: number;
   signal?: AbortSignal;
-  /** Searched first, for instance for `criu`. */
-  pathPrefix?: string;
 }
 
 /**
@@ -25,13 +23,12 @@ export interface RuncOptions {
 export async function runc(
   files: { root: string; log: string },
   args: readonly string[],
-  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, pathPrefix }: RuncOptions = {},
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: RuncOptions = {},
 ): Promise<void> {
   const command = [await program('runc'), '--root', files.root, '--log', files.log, '--log-format', 'json'];
   signal?.throwIfAborted();
   rmSync(files.log, { force: true });
   const env = hostEnvironment();
-  if (pathPrefix) env.PATH = `${pathPrefix}:${env.PATH}`;
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', '--', ...command, ...args], {
     cwd: '/',
     env,

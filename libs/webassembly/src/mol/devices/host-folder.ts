@@ -53,57 +53,41 @@ export class HostFolder {
 
   /** Names in order, from the one after `after` on. */
   async list({ path, after = '' }: Pick<FolderRequest, 'path' | 'after'>): Promise<FolderPage> {
-    const directory = await this.#find(path);
-    try {
-      const within = `/proc/self/fd/${directory.fd}/`;
-      const names = (await readdir(within)).filter(isShown);
-      if (names.length > MAX_NAMES) throw new Refused(E2BIG);
-      const left = names.filter((name) => name > after).sort(byUnits);
-      const entries: FolderEntry[] = [];
-      let bytes = 0;
-      for (const name of left) {
-        const entry = await describe(within, name);
-        if (entry !== null) {
-          entries.push(entry);
-          bytes += Buffer.byteLength(JSON.stringify(entry));
-        }
-        if (bytes > PAGE_BYTES) return { entries, isLast: false };
+    await using directory = await this.#find(path);
+    const within = `/proc/self/fd/${directory.fd}/`;
+    const names = (await readdir(within)).filter(isShown);
+    if (names.length > MAX_NAMES) throw new Refused(E2BIG);
+    const left = names.filter((name) => name > after).sort(byUnits);
+    const entries: FolderEntry[] = [];
+    let bytes = 0;
+    for (const name of left) {
+      const entry = await describe(within, name);
+      if (entry !== null) {
+        entries.push(entry);
+        bytes += Buffer.byteLength(JSON.stringify(entry));
       }
-      return { entries, isLast: true };
-    } finally {
-      await directory.close();
+      if (bytes > PAGE_BYTES) return { entries, isLast: false };
     }
+    return { entries, isLast: true };
   }
 
   /** @throws when another file has its place by now: what is read is of one file from the first byte to the last. */
   async read({ path, inode, offset = 0, length = 0 }: FolderRequest): Promise<Uint8Array> {
-    const found = await this.#find(path);
-    try {
-      const stat = await found.stat();
-      if (!stat.isFile() || stat.ino !== inode) throw new Refused(EIO);
-      const file = await open(`/proc/self/fd/${found.fd}`, O_RDONLY);
-      try {
-        const bytes = new Uint8Array(Math.min(length, MAX_RIDING_BYTES));
-        const { bytesRead } = await file.read(bytes, 0, bytes.length, offset);
-        return bytes.subarray(0, bytesRead);
-      } finally {
-        await file.close();
-      }
-    } finally {
-      await found.close();
-    }
+    await using found = await this.#find(path);
+    const stat = await found.stat();
+    if (!stat.isFile() || stat.ino !== inode) throw new Refused(EIO);
+    await using file = await open(`/proc/self/fd/${found.fd}`, O_RDONLY);
+    const bytes = new Uint8Array(Math.min(length, MAX_RIDING_BYTES));
+    const { bytesRead } = await file.read(bytes, 0, bytes.length, offset);
+    return bytes.subarray(0, bytesRead);
   }
 
   async #find(names: readonly string[]): Promise<FileHandle> {
     let at = await open(this.path, O_PATH | O_DIRECTORY);
     for (const name of names) {
-      const above = at;
-      try {
-        if (name === '' || name === '.' || name === '..' || /[/\0]/.test(name)) throw new Refused(EINVAL);
-        at = await open(`/proc/self/fd/${above.fd}/${name}`, O_PATH | O_NOFOLLOW);
-      } finally {
-        await above.close();
-      }
+      await using above = at;
+      if (name === '' || name === '.' || name === '..' || /[/\0]/.test(name)) throw new Refused(EINVAL);
+      at = await open(`/proc/self/fd/${above.fd}/${name}`, O_PATH | O_NOFOLLOW);
     }
     return at;
   }

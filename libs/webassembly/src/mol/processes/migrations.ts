@@ -160,8 +160,7 @@ export class Migrations {
         : DrvsError.fromBody(outcome.error);
     }
     const response = new Promise<MigrationResult>((resolve, reject) => {
-      const waiters = this.#waiters.get(id) ?? [];
-      this.#waiters.set(id, [...waiters, { resolve, reject }]);
+      this.#waiters.getOrInsert(id, []).push({ resolve, reject });
     });
     this.#modes.set(id, mode);
     if (effects.length > 0 && entry.state === 'alive') entry.state = 'migrating';

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { DrvsError, type FileStat } from '@drvs/contracts';
+import { DrvsError, type FileStat, valueOr } from '@drvs/contracts';
 import type { VfsControl } from '../../storage/vfs/control.js';
 
 /** The programs that come with the system, as scripts/build-guests.mjs makes them. */
@@ -60,11 +60,7 @@ export function installSystemPrograms(vfs: VfsControl, folder = PROGRAMS): strin
 /** Whether a file has other bytes; also when they are damaged. */
 function isOther(vfs: VfsControl, { path, kind, size }: FileStat, bytes: Buffer): boolean {
   if (kind !== 'file' || size !== bytes.length) return kind === 'file';
-  try {
-    return !bytes.equals(vfs.readWhole(path, size));
-  } catch {
-    return true;
-  }
+  return valueOr(() => !bytes.equals(vfs.readWhole(path, size)), true);
 }
 
 /** Each name with the program that it stands for. */

@@ -43,18 +43,15 @@ export class IncomingFolder {
     ftruncateSync(this.#file(path), size);
     const missing: number[] = [];
     // What cannot be read there is sent.
-    const file = this.former === null ? null : await open(join(this.former, path), 'r').catch(() => null);
-    try {
-      for (let i = 0; i * DIGEST_BYTES < digests.length; i++) {
-        const at = offset + i * BLOCK_BYTES;
-        const block = Buffer.alloc(Math.min(BLOCK_BYTES, size - at));
-        await file?.read(block, 0, block.length, at).catch(() => null);
-        const digest = digests.subarray(i * DIGEST_BYTES, (i + 1) * DIGEST_BYTES);
-        if (!hash('sha256', block, 'buffer').equals(digest)) missing.push(i);
-        else if (!block.equals(HOLE)) this.part(path, at, block);
-      }
-    } finally {
-      await file?.close();
+    await using file =
+      this.former === null ? null : await open(join(this.former, path), 'r').catch(() => null);
+    for (let i = 0; i * DIGEST_BYTES < digests.length; i++) {
+      const at = offset + i * BLOCK_BYTES;
+      const block = Buffer.alloc(Math.min(BLOCK_BYTES, size - at));
+      await file?.read(block, 0, block.length, at).catch(() => null);
+      const digest = digests.subarray(i * DIGEST_BYTES, (i + 1) * DIGEST_BYTES);
+      if (!hash('sha256', block, 'buffer').equals(digest)) missing.push(i);
+      else if (!block.equals(HOLE)) this.part(path, at, block);
     }
     return missing;
   }

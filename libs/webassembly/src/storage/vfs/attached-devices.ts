@@ -1,4 +1,5 @@
 /** Devices of hosts that the DRVM has been given (MINIX's device.c). */
+import { valueOr } from '@drvs/contracts';
 import {
   DEV_ANNOUNCE,
   DEV_REPLY,
@@ -185,9 +186,5 @@ export class AttachedDevices {
 }
 
 function parse(data: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(data).toString('utf8'));
-  } catch {
-    return undefined;
-  }
+  return valueOr(() => JSON.parse(Buffer.from(data).toString('utf8')), undefined);
 }

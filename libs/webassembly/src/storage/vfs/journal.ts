@@ -13,7 +13,7 @@
  * Compaction writes the records of the whole tree to a new file, makes it durable and renames it over the old one.
  */
 import { dirname } from 'node:path';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg, valueOr } from '@drvs/contracts';
 import { crc32c } from '@drvs/drvmm-core';
 import { type HostFiles, hostFiles } from './host-files.js';
 import { decodeRecord, encodeRecord, MAX_RECORD_BYTES, type MetadataRecord } from './metadata-record.js';
@@ -104,11 +104,7 @@ export class Journal {
 
   /** Whether the file still has all that was written to it. */
   isIntact(): boolean {
-    try {
-      return Journal.read(this.path, () => {}, this.host) >= this.#length;
-    } catch {
-      return false;
-    }
+    return valueOr(() => Journal.read(this.path, () => {}, this.host) >= this.#length, false);
   }
 
   #replay(apply: (record: MetadataRecord) => void): number {

@@ -212,8 +212,4 @@ export class VfsServer implements Server {
     this.state.attached.gone(caller);
     this.state.folders.gone(caller);
   }
-
-  onGone(endpoint: Endpoint): void {
-    this.control.detach(endpoint);
-  }
 }

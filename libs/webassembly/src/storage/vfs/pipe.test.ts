@@ -250,7 +250,7 @@ describe('copies of descriptors', () => {
     while (dup(greedy) >= 0);
     while (dup(modest) >= 0);
     expect(system.vfs.state.processes.get(modest)!.count).toBe(MAX_OWN_OPEN_FILES);
-    system.vfs.onGone(greedy);
+    system.vfs.control.detach(greedy);
     expect(dup(modest)).toBe(MAX_OWN_OPEN_FILES);
   });
 

@@ -61,7 +61,7 @@ it('it is woken by room to write', () => {
 it('it is woken by the end of the last writer', () => {
   system.close(POLLER, pipes[0].writer);
   watch();
-  for (const child of [WRITER, READER]) system.vfs.onGone(child);
+  for (const child of [WRITER, READER]) system.vfs.control.detach(child);
   expect(states()).toEqual([POLL_HUNG_UP, POLL_NOTHING_YET]);
 });
 

@@ -240,7 +240,7 @@ describe('descriptors', () => {
     write(ONE, fd, 'x'.repeat(10_000));
     unlink('file');
     expect(vfs.control.usage().usedBytes).toBeGreaterThan(before.usedBytes);
-    vfs.onGone(ONE);
+    vfs.control.detach(ONE);
     expect(vfs.control.usage()).toEqual(before);
     expect(write(ONE, 1, 'x')).toBe(EBADCALL);
     expect(ask(OTHER, 9999).type).toBe(EBADCALL);

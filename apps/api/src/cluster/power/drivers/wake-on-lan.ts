@@ -1,4 +1,5 @@
 import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { isIPv4 } from 'node:net';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, unread } from './power-driver.js';
@@ -47,12 +48,9 @@ export function wakeOnLan(
 ): PowerDriver {
   const on = async (): Promise<void> => {
     const packet = magicPacket(settings.mac, password);
-    const socket = createSocket('udp4');
+    await using socket = createSocket('udp4');
     try {
-      await new Promise<void>((resolve, reject) => {
-        socket.once('error', reject);
-        socket.bind(0, () => resolve());
-      });
+      await once(socket.bind(0), 'listening');
       socket.setBroadcast(true);
       for (let sent = 0; sent < SENDS; sent++) {
         await new Promise<void>((resolve, reject) => {
@@ -68,8 +66,6 @@ export function wakeOnLan(
         'The API must be on the network of the node, or a router must forward broadcasts.',
         error,
       );
-    } finally {
-      socket.close();
     }
   };
   const cannotCut = (): never => {

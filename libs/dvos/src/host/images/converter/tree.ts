@@ -119,13 +119,10 @@ export class Tree {
   }
 
   #touch(folder: Folder, name: string): Node {
-    let node = folder.children.get(name);
-    if (node === undefined) {
+    return folder.children.getOrInsertComputed(name, () => {
       this.budget.addFile();
-      node = newFolder();
-      folder.children.set(name, node);
-    }
-    return node;
+      return newFolder();
+    });
   }
 }
 
