@@ -73,17 +73,17 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica without room answers each append, and is sent the next at once',
-    40,
+    20,
     class extends Raft {
       protected override isAnswered(_round: number, _answeredRound: number): boolean {
         return false;
       }
     },
-    { faults: ['disk'], faultEveryMs: 700, events: 25_000 },
+    { faults: ['disk'], faultEveryMs: 700, events: 60_000 },
   ),
   raft(
     'a replica votes for one that lacks entries',
-    1,
+    2,
     class extends Raft {
       protected override isUpToDate(_lastIndex: number, _lastTerm: number): boolean {
         return true;
@@ -101,7 +101,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower does not look at the entry before',
-    6,
+    9,
     class extends Raft {
       protected override matchesPrevious(index: number, _term: number): boolean {
         return this.termAt(index) !== undefined;
@@ -138,7 +138,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a vote is given before it is durable',
-    12,
+    37,
     class extends Raft {
       protected override waitsForStorage(message: RaftMessage): boolean {
         return message.kind !== 'voteReply';
@@ -168,7 +168,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   {
     name: 'the log is called durable without a sync',
-    seed: 1,
+    seed: 2,
     parts: {
       createLog: (group, recovered) =>
         new (class extends DurableLog {
@@ -206,7 +206,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'records on disk are believed whatever their checksum',
-    seed: 49,
+    seed: 9,
     parts: {
       createReader: () =>
         new (class extends RecordReader {
@@ -273,7 +273,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   machine(
     'anyone may release a lock',
-    2,
+    3,
     class extends SyncMachine {
       protected override isHold(): boolean {
         return true;
@@ -291,7 +291,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   {
     name: 'leases are measured by the clock of whoever leads',
-    seed: 1,
+    seed: 4,
     parts: {
       createService: (options) =>
         new (class extends SyncService {
