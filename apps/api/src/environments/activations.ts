@@ -1,4 +1,4 @@
-/** Finds the running DRVMs whose tasks or jobs have activated an environment by name. Only their primaries know. */
+/** Finds the DRVMs whose tasks or jobs have activated an environment by name. Only their primaries know. */
 import { DrvsError } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { AgentLinks } from '../cluster/agents/agent-links.js';
@@ -18,7 +18,15 @@ export async function activatorsOf(
   environment: string,
 ): Promise<{ using: string[]; silent: string[] }> {
   const drvms = await tx.drvm.findMany({
-    where: { tenantId, state: { in: ['running', 'degraded'] }, ...WITH_OTHER_ENVIRONMENTS },
+    where: {
+      tenantId,
+      ...WITH_OTHER_ENVIRONMENTS,
+      // One that has failed or is starting may hold tasks that the shutdown of an agent has saved.
+      OR: [
+        { state: { in: ['running', 'degraded'] } },
+        { wantedState: 'running', state: { not: 'creating' } },
+      ],
+    },
     select: {
       id: true,
       name: true,
@@ -32,7 +40,8 @@ export async function activatorsOf(
     try {
       const options = { timeoutMs: STATUS_TIMEOUT_MS };
       const reply = primary && (await links.callContainer(primary.node, id, 'container.status', {}, options));
-      if (!reply || reply.result.state === 'starting') silent.push(name);
+      // Only a container that has the role of the primary reports jobs.
+      if (!reply?.result.jobs || reply.result.state === 'starting') silent.push(name);
       else if (reply.result.environments?.includes(environment)) using.push(name);
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
