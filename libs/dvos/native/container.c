@@ -19,6 +19,8 @@
 #include <termios.h>
 
 enum { FATAL = 255, LISTENER = 3, LISTEN_MS = 60000, RESOURCES = 16, LAST_DESCRIPTOR = -1 };
+/* `timeout` and `srun` signal this process first, and the others a moment later. */
+enum { WITNESS_WAIT_MS = 100 };
 
 /* What a child would inherit. */
 typedef struct {
@@ -33,12 +35,13 @@ typedef struct {
 } Settings;
 
 typedef struct {
-  int number, sender;
+  int number, sender, is_for_group;
 } Signal;
 
 static Settings settings;
 static int peer, signal_fd, master = -1;
-static pid_t command;
+static pid_t command, witness;
+static int witness_fd;
 static struct termios outer_modes;
 static Buffer typed;
 
@@ -68,6 +71,13 @@ static bool transfer_descriptor(bool sends, int *number, int *fd) {
 static void catch_signals(sigset_t *set) {
   sigprocmask(SIG_BLOCK, set, NULL);
   if ((signal_fd = signalfd(-1, set, SFD_NONBLOCK | SFD_CLOEXEC)) < 0) fail(FATAL, "signalfd: %m");
+}
+
+static bool take_pending(int number) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, number);
+  return sigtimedwait(&set, NULL, &(struct timespec){0}) > 0;
 }
 
 /* The caller's end. */
@@ -110,13 +120,46 @@ static void show_output(void *unused) {
   buffer_free(&output);
 }
 
+/* A child that stands in for the command's descendants. It reports the signals that it gets, as those were not for this process alone. */
+static void start_witness(const sigset_t *signals) {
+  int ends[2];
+  pid_t parent = getpid();
+  if (pipe2(ends, O_CLOEXEC) < 0 || (witness = fork()) < 0) fail(FATAL, "error: cannot start a process: %m");
+  witness_fd = ends[0];
+  if (witness > 0) return close_fd(&ends[1]);
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  for (int number; getppid() == parent;) {
+    if (sigwait(signals, &number) == 0 && write(ends[1], &(char){number}, 1) < 0) break;
+  }
+  _exit(0);
+}
+
+static bool is_for_group(int number) {
+  static bool is_witnessed[NSIG];
+  if (number == SIGCONT && kill(witness, SIGCONT) == 0) return true;
+  int64_t end_ms = now_ms() + WITNESS_WAIT_MS;
+  for (uint8_t seen;;) {
+    int64_t left_ms = is_witnessed[number] ? 0 : end_ms - now_ms();
+    int ready = poll(&(struct pollfd){.fd = witness_fd, .events = POLLIN}, 1, left_ms > 0 ? left_ms : 0);
+    if (ready == 0) break;
+    if (ready < 0) continue;
+    if (read(witness_fd, &seen, 1) != 1) return true;
+    is_witnessed[seen] = true;
+  }
+  if (!is_witnessed[number]) return false;
+  is_witnessed[number] = false;
+  /* This process may have got the group's signal after its own. */
+  take_pending(number);
+  return true;
+}
+
 static void forward_signal(void *unused) {
   (void)unused;
   struct signalfd_siginfo caught;
   if (read(signal_fd, &caught, sizeof caught) != sizeof caught) return;
   int number = caught.ssi_signo;
   if (number == SIGWINCH || number == SIGCONT) use_raw_terminal(true);
-  transfer(true, &(Signal){number, caught.ssi_pid}, sizeof(Signal));
+  transfer(true, &(Signal){number, caught.ssi_pid, is_for_group(number)}, sizeof(Signal));
   if (number == SIGTSTP && master < 0) raise(SIGSTOP);
 }
 
@@ -173,6 +216,7 @@ void container_run(const char *name, char **arguments) {
   int terminal = open_terminal();
   settings.has_terminal = terminal >= 0;
   if (transfer(true, &settings, sizeof settings) && transfer(true, buffer_data(&text), text.length)) send_descriptors(terminal);
+  start_witness(&forwarded);
   for (;; loop_wait()) {
     loop_watch(peer, POLLIN, read_status, NULL);
     loop_watch(signal_fd, POLLIN, forward_signal, NULL);
@@ -212,11 +256,8 @@ static void deliver_signal(void *unused) {
     _exit(0);
   }
   /* When init signals the whole task, this process has the signal pending, and the command has had it already. */
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, forwarded.number);
-  bool is_repeated = sigtimedwait(&set, NULL, &(struct timespec){0}) > 0 && forwarded.sender == 1 && forwarded.number != SIGCONT;
-  if (!is_repeated) kill(-command, forwarded.number);
+  bool is_repeated = take_pending(forwarded.number) && forwarded.sender == 1 && forwarded.number != SIGCONT;
+  if (!is_repeated) kill(forwarded.is_for_group ? -command : command, forwarded.number);
 }
 
 static void report_status(void *unused) {

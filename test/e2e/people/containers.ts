@@ -71,6 +71,28 @@ export function containerTests() {
     expect(await run(`${terminal} || echo $?`)).toMatch(/^monitor +on\r\n3\n$/m);
   });
 
+  test('signals, exit codes and pipes act on a container as on a child', async () => {
+    const cases = `echo 'trap "echo caught" USR1; sleep 1 & touch /tmp/began; wait $!; wait $!; echo child $?' >traps
+      began() { until rm /tmp/began 2>/dev/null; do sleep 0.05; done; }
+      left() { for _ in $(seq 50); do pgrep -f '^sleep 601' >/dev/null || return; sleep 0.1; done; echo left; }
+      tree='sleep 601 & touch /tmp/began; wait'
+      $run sh traps & began; kill -USR1 $!; wait $!
+      setsid $run sh traps & began; kill -USR1 -- -$!; wait $!
+      timeout 2 $run sh -c "$tree"; echo timeout $?; began; left
+      setsid $run sh -c "$tree" & began; kill -KILL -- -$!; wait $!; echo killed $?; left
+      $run sh -c 'kill -SEGV $$'; echo crashed $?
+      $run yes | head -1; echo \${PIPESTATUS[*]}
+      python3 -c 'import os, pty, sys
+pid, fd = pty.fork()
+if pid == 0: os.execvp("sh", ["sh", "-c", sys.argv[1] + " | cat"])
+os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[1])' "$run sh -c 'echo ready; sleep 601; :'"; left`;
+    const script = `cat >cases <<'END'\n${cases}\nEND
+      for run in env 'apptainer exec one.sif'; do run=$run bash cases 2>/dev/null; done; true`;
+    const expected =
+      'caught\nchild 0\ncaught\nchild 138\ntimeout 124\nkilled 137\ncrashed 139\ny\n141 0\ninterrupted 2\n';
+    expect(await sh('ana', script)).toBe(expected.repeat(2));
+  });
+
   test('binds are mounts, of any file or folder of the task', async () => {
     const binds = '-B input:/data:ro,input/table:/opt/table,/usr/share:/mnt/paths/item_0,input:/tmp';
     const inside =
