@@ -21,6 +21,9 @@
 /* Sent to init when a step with a memory limit starts. */
 #define SIGSTEP_MEMORY (SIGRTMIN + 1)
 
+/* step-memory.c. Tells the process that waits for a rank why that is about to be killed. */
+void step_memory_mark(pid_t parent);
+
 /* buffer.c: a queue of bytes that grows as needed. Its user limits the size. */
 typedef struct {
   uint8_t *memory;
@@ -52,6 +55,7 @@ enum { KILL_WAIT_MS = 30000 };
 _Noreturn void fail(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool is_transient(ssize_t result);
 void close_fd(int *fd);
+pid_t parent_of(pid_t pid);
 int open_signal_fd(const int *signals);
 const char *link_path(void);
 socklen_t request_address(struct sockaddr_un *address);

@@ -35,6 +35,9 @@ const char *ranks_watch(void);
 
 /* step-memory.c. For a rank, before it executes its command. */
 void step_memory_take_limit(void);
+/* Whether init has killed a child of this process at its step's limit. A step server responds with STEP_MEMORY_KILL then. */
+bool step_memory_is_marked(void);
+#define STEP_MEMORY_KILL "out of memory"
 
 /* step-server.c */
 _Noreturn void step_server_main(void);

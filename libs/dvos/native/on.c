@@ -244,6 +244,7 @@ static _Noreturn void run(const char *node, char **arguments, bool is_remote_she
     if (!request.text) request_watch(&request);
     loop_wait();
   }
+  if (request.server && strcmp(request.text, STEP_MEMORY_KILL) == 0) step_memory_mark(getppid());
   if (request.status < 0) die_of(-request.status);
   if (last_signal != 0 && request.status == 128 + last_signal) die_of(last_signal);
   request_finish(&request);

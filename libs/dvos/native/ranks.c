@@ -22,6 +22,9 @@ typedef struct {
   Output outputs[2];
 } Rank;
 
+/* Slurm's SIG_OOM, which reads as signal 125. */
+enum { STATUS_OUT_OF_MEMORY = 253 };
+
 static Rank ranks[MAX_RANKS], *top = ranks;
 static int signal_fd, running;
 static bool kills_on_failure, is_raw, is_input_ended, is_reported;
@@ -92,16 +95,6 @@ bool ranks_fork(const char *label) {
   if (rank->pid == 0) become_rank();
   running++;
   return rank->pid == 0;
-}
-
-static pid_t parent_of(pid_t pid) {
-  char text[256];
-  snprintf(text, sizeof text, "/proc/%d/stat", pid);
-  int fd = open(text, O_RDONLY | O_CLOEXEC);
-  memset(text, 0, sizeof text);
-  char *name_end = read(fd, text, sizeof text - 8) > 0 ? strrchr(text, ')') : NULL;
-  close_fd(&fd);
-  return name_end ? atoi(name_end + 4) : 0;
 }
 
 /* All are found before the first gets the signal, as its children would then lose their parent. */
@@ -235,6 +228,7 @@ const char *ranks_watch(void) {
   static char statuses[7 * MAX_RANKS];
   for EACH(rank) {
     for (int index = 0; index < 2; index++) finish_output(&rank->outputs[index]);
+    if (rank->status == SIGKILL && step_memory_is_marked()) rank->status = STATUS_OUT_OF_MEMORY;
     sprintf(strchr(statuses, 0), rank == ranks ? "%d" : " %d", rank->status);
   }
   if (is_raw) tcsetattr(STDIN, TCSADRAIN, &saved_modes);

@@ -32,6 +32,18 @@ void step_memory_take_limit(void) {
   sigqueue(1, SIGSTEP_MEMORY, (union sigval){0});
 }
 
+/* The mark is a value of RLIMIT_LOCKS, which Linux ignores too. Unlike a signal, it harms no process that does not expect it. */
+enum { MARK = 125 };
+
+void step_memory_mark(pid_t parent) {
+  if (parent > 1) prlimit(parent, RLIMIT_LOCKS, &(struct rlimit){MARK, MARK}, NULL);
+}
+
+bool step_memory_is_marked(void) {
+  struct rlimit limit;
+  return getrlimit(RLIMIT_LOCKS, &limit) == 0 && limit.rlim_cur == MARK;
+}
+
 void step_memory_start(void) {
   if (!next_sample_ms) next_sample_ms = now_ms() + SAMPLE_MS;
 }
@@ -81,6 +93,9 @@ static void kill_step(const Member *members, size_t count, uint64_t kib) {
   dprintf(fd, "srun: error: the step exceeded its memory limit (%lluM > %lluM), and is killed. Give srun more with --mem.\n",
           (unsigned long long)(kib + 1023) / 1024, (unsigned long long)members->limit >> 20);
   close_fd(&fd);
+  for (const Member *member = members; member < members + count; member++) {
+    if (member->limit == members->limit) step_memory_mark(parent_of(member->pid));
+  }
   for (const Member *member = members; member < members + count; member++) {
     if (member->limit == members->limit) kill(member->pid, SIGKILL);
   }

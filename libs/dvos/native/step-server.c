@@ -25,7 +25,7 @@ static void read_request(int fd, char *fields[FIELDS]) {
 }
 
 static _Noreturn void serve(int fd, const char *caller) {
-  char *fields[FIELDS], text[16];
+  char *fields[FIELDS], text[32];
   read_request(fd, fields);
   Buffer body = {0}, response = {0};
   uint32_t numbers[] = {atoi(fields[FLAGS]) | HAS_STDIN, 24, 80, atoi(fields[PORT]), 1, 0};
@@ -43,7 +43,8 @@ static _Noreturn void serve(int fd, const char *caller) {
     if (caller_is_closed()) command_signal(SIGKILL);
   }
   int status = command_status();
-  buffer_append_word(&response, sprintf(text, "%d ", WIFSIGNALED(status) ? -WTERMSIG(status) : WEXITSTATUS(status)) + 1);
+  const char *cause = status == SIGKILL && step_memory_is_marked() ? STEP_MEMORY_KILL : "";
+  buffer_append_word(&response, sprintf(text, "%d %s", WIFSIGNALED(status) ? -WTERMSIG(status) : WEXITSTATUS(status), cause) + 1);
   buffer_append_string(&response, text);
   buffer_write(&response, fd);
   /* A checkpoint omits the unsent data of a closed socket. */

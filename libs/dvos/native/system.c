@@ -73,3 +73,13 @@ void tcp_keep_alive(int fd) {
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){10}, sizeof(int));
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){120}, sizeof(int));
 }
+
+pid_t parent_of(pid_t pid) {
+  char text[256];
+  snprintf(text, sizeof text, "/proc/%d/stat", pid);
+  int fd = open(text, O_RDONLY | O_CLOEXEC);
+  memset(text, 0, sizeof text);
+  char *name_end = read(fd, text, sizeof text - 8) > 0 ? strrchr(text, ')') : NULL;
+  close_fd(&fd);
+  return name_end ? atoi(name_end + 4) : 0;
+}

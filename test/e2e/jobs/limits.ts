@@ -32,6 +32,22 @@ export function limitTests() {
     );
   });
 
+  test("a step that is killed at its own or its job's memory limit is out of memory, and a later killed one is not", async () => {
+    const id = await submit(
+      '--mem=50',
+      `srun --mem=40 ${allocate(100)}; echo first $?; srun sh -c 'kill -9 $$'; echo second $?
+      sacct -nP -o State,ExitCode -j $SLURM_JOB_ID | tail -2; srun ${allocate(100)}`,
+    );
+    await untilJob(id, { state: 'OUT_OF_MEMORY' });
+    expect(outputOf(id).match(/^(first|second|\w+\|).*/gm)).toEqual([
+      'first 1',
+      'second 137',
+      'OUT_OF_MEMORY|0:125',
+      'CANCELLED|0:9',
+    ]);
+    expect(outputOf(id).match(/task 0: Out Of Memory/g)).toHaveLength(2);
+  });
+
   test('a job is held to its memory, and a task outside the queue cannot take that', async () => {
     const greedy = await submit('--mem=50', allocate(100));
     await untilJob(greedy, { state: 'OUT_OF_MEMORY' });

@@ -75,10 +75,18 @@ export function stepTests() {
     const id = await submit(
       '-N 2 --ntasks-per-node=2 --mem=150',
       `srun -N 1 -n 1 --mem=50 ${hold('os.fork(); time.sleep(1.5)')}; echo $?
-      srun -N 1 -n 2 -r 1 --mem=50 ${hold('time.sleep(3000)')}; echo $?`,
+      srun -N 1 -n 2 -r 1 --mem=50 ${hold('time.sleep(3000)')}; echo $?
+      srun -N 1 -n 1 --mem=20 ${hold('time.sleep(3000)')} 2>&1 | tail -1; srun -Q -N 1 -n 1 --mem=50 sh -c 'kill -9 $$'
+      sacct -nP -o State,ExitCode -j $SLURM_JOB_ID | tail -4`,
     );
     expect(await completed(id)).toMatch(
-      /^0\nsrun: error: the step exceeded its memory limit \(\d+M > 50M\).*\n.*tasks 0-1: Killed by SIGKILL\n137\n$/,
+      new RegExp(
+        [
+          '^0\nsrun: error: the step exceeded its memory limit \\(\\d+M > 50M\\).*\n.*tasks 0-1: Out Of Memory\n1',
+          '.*task 0: Out Of Memory\n.*task 0: Killed by SIGKILL',
+          'COMPLETED.0:0\nOUT_OF_MEMORY.0:125\nOUT_OF_MEMORY.0:125\nCANCELLED.0:9\n$',
+        ].join('\n'),
+      ),
     );
   });
 

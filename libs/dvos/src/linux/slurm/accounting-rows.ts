@@ -3,7 +3,7 @@
 import { TASK_UID } from '@drvs/contracts';
 import { formatHosts } from '../jobs/commands/ranges.js';
 import { formatDuration, formatInstant } from '../jobs/commands/times.js';
-import { Exit, elapsedMsOf, qosOf, type Step, sizeOf } from '../jobs/records/job-record.js';
+import { Exit, elapsedMsOf, OOM_SIGNAL, qosOf, type Step, sizeOf } from '../jobs/records/job-record.js';
 import { nodesOf } from '../jobs/records/job-row.js';
 import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
 import { cpusOfStep, worstStepOf } from '../jobs/running/steps.js';
@@ -58,7 +58,8 @@ const stateOfExit = (exit: Exit | undefined): string =>
   !exit ? 'RUNNING' : exit.signal ? 'CANCELLED' : exit.code ? 'FAILED' : 'COMPLETED';
 
 function stateOf({ job: { state, run }, step }: Row): string {
-  if (step && step !== 'batch') return stateOfExit(step.exit);
+  if (step && step !== 'batch')
+    return step.exit?.signal === OOM_SIGNAL ? 'OUT_OF_MEMORY' : stateOfExit(step.exit);
   if (state === 'COMPLETING') return 'RUNNING';
   return step && state !== 'OUT_OF_MEMORY' ? stateOfExit(run!.exit) : state;
 }

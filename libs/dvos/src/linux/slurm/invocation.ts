@@ -1,4 +1,5 @@
 import type { Parts } from '../../supervisor/primary/parts.js';
+import type { UsageDeps } from '../../supervisor/primary/usage.js';
 import type { JobActor } from '../jobs/commands/job-rights.js';
 import type { Jobs } from '../jobs/jobs.js';
 import type { Actions } from '../jobs/running/actions.js';
@@ -8,7 +9,8 @@ import type { Scheduling } from '../jobs/scheduling/scheduling.js';
 
 export type SlurmDeps = Parts<
   'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay' | 'people'
-> & { jobs: Jobs; runs: Runs; scheduling: Scheduling; callers: Callers };
+> &
+  UsageDeps & { jobs: Jobs; runs: Runs; scheduling: Scheduling; callers: Callers };
 
 /** One run of a command, in a task or for the API. */
 export interface Invocation {

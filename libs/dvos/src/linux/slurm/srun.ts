@@ -7,6 +7,7 @@ import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/records/job-record.js';
 import { type Actions, forkAll, setAll } from '../jobs/running/actions.js';
 import { jobEnvironment } from '../jobs/running/job-environment.js';
+import { memoryKillsOf } from '../jobs/running/job-tasks.js';
 import {
   allotmentOf,
   freeMemoryTag,
@@ -273,6 +274,7 @@ async function stepOf(
     ...allotmentOf(request, rooms(), place()!),
     layout: request.layout && [...request.layout],
     memoryTag: request.memoryMiB || request.memoryPerCpuMiB ? freeMemoryTag(job) : undefined,
+    earlierMemoryKills: memoryKillsOf(deps.table, job) || undefined,
     isOverlapping,
     deadlineMs,
   };

@@ -1,8 +1,10 @@
 /** While its ranks run, `srun` keeps a request waiting for signals. It repeats that with their statuses when they have ended. */
 import { SIGKILL, signalByNumber } from '../../processes/signals.js';
+import { measure } from '../../supervisor/primary/usage.js';
 import { formatIndexes } from '../jobs/commands/ranges.js';
-import { type Exit, SSH_STEP, type Step } from '../jobs/records/job-record.js';
+import { type Exit, type Job, OOM_SIGNAL, SSH_STEP, type Step } from '../jobs/records/job-record.js';
 import { type Actions, ask } from '../jobs/running/actions.js';
+import { memoryKillsOf } from '../jobs/running/job-tasks.js';
 import type { SlurmDeps } from './invocation.js';
 
 /** @param seen the position of the last signal that it has passed on */
@@ -18,14 +20,17 @@ export async function followStep(
   const job = deps.jobs.table.find(Number(id));
   const step = job?.run?.steps.find((each) => each.token === token);
   if (statuses !== undefined) {
-    const exits = statuses
+    const reported = statuses
       .split(' ')
       .map((status): Exit => ({ code: (Number(status) >> 8) & 0xff, signal: Number(status) & 0x7f }));
+    const exits = job && step ? await withMemoryKills(deps, job, step, reported) : reported;
     const worst = exits.reduce((a, b) => (shellCodeOf(b) > shellCodeOf(a) ? b : a));
-    if (job?.run && step) await deps.whileUnderWay(async () => deps.runs.endStep(job, step, worst));
+    // The job may have been requeued during the measurement.
+    if (step && job?.run?.steps.includes(step))
+      await deps.whileUnderWay(async () => deps.runs.endStep(job, step, worst));
     const text =
       command === 'salloc' ? `salloc: Relinquishing job allocation ${id}\n` : failuresOf(exits, step);
-    return ['err', text, 'exit', `${shellCodeOf(worst)}`];
+    return ['err', text, 'exit', `${worst.signal === OOM_SIGNAL ? 1 : shellCodeOf(worst)}`];
   }
   const isOver = (): boolean => job?.run === undefined || job.endedAt !== undefined;
   const next = (): Step['signals'][number] | undefined =>
@@ -46,12 +51,22 @@ export async function followStep(
 
 const shellCodeOf = ({ code, signal }: Exit): number => (signal ? 128 + signal : code);
 
+/** As in Slurm, a killed rank is out of memory if the kernel has killed at the job's limit during its step. */
+async function withMemoryKills(deps: SlurmDeps, job: Job, step: Step, exits: Exit[]): Promise<Exit[]> {
+  const isKilled = (exit: Exit): boolean => shellCodeOf(exit) === 128 + SIGKILL;
+  if (!exits.some(isKilled) || step.name === SSH_STEP || job.run!.stop) return exits;
+  await measure(deps);
+  if (memoryKillsOf(deps.table, job) <= (step.earlierMemoryKills ?? 0)) return exits;
+  return exits.map((exit) => (isKilled(exit) ? { code: 0, signal: OOM_SIGNAL } : exit));
+}
+
 /** An MPI launcher reports them itself. */
 function failuresOf(exits: readonly Exit[], step: Step | undefined): string {
   if (step?.name === SSH_STEP && step.isOverlapping) return '';
   const failed = step?.isMpi ? [] : [...exits.keys()].filter((rank) => shellCodeOf(exits[rank]!) !== 0);
   const groups = Map.groupBy(failed, (rank) => {
     const { code, signal } = exits[rank]!;
+    if (signal === OOM_SIGNAL) return 'Out Of Memory';
     return signal ? `Killed by ${signalByNumber(signal)?.name ?? signal}` : `Exited with exit code ${code}`;
   });
   return [...groups]

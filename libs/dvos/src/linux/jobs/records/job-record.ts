@@ -109,6 +109,8 @@ const Step = z.object({
   memoryPerCpuMiB: z.int().optional(),
   /** Tells its processes from those of other running steps, if it has a memory limit (native/step-memory.c). */
   memoryTag: z.int().optional(),
+  /** How many processes the kernel had killed at the job's memory limit when it started. */
+  earlierMemoryKills: z.int().optional(),
   isOverlapping: z.boolean(),
   /** Release 0.5.0 or an earlier one has started its ranks through `mpirun`. */
   isMpi: z.boolean(),
@@ -121,6 +123,9 @@ const Step = z.object({
   exit: Exit.optional(),
 });
 export type Step = z.infer<typeof Step>;
+
+/** As in Slurm, the signal of a step that was killed at its own or its job's memory limit (native/ranks.c). */
+export const OOM_SIGNAL = 125;
 
 /** The name of a step that `ssh` has started. */
 export const SSH_STEP = 'ssh';

@@ -12,6 +12,10 @@ export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[
     return task?.record.job === id ? task : undefined;
   });
 
+/** As last measured. The count of a task begins again after a move. */
+export const memoryKillsOf = (table: TaskTable, job: Job): number =>
+  tasksOf(table, job).reduce((sum, task) => sum + (task?.usage?.memoryKills ?? 0), 0);
+
 /** A task, its containers, and theirs. */
 export const withContainers = (deps: { table: TaskTable }, task: Task): Task[] => [
   task,

@@ -9,7 +9,7 @@
  */
 import { DrvsError, type JobState, type Localizable, msg } from '@drvs/contracts';
 import { logFailure } from '../../../driver/log-failure.js';
-import { SIGCONT, SIGTERM } from '../../../processes/signals.js';
+import { SIGCONT, SIGKILL, SIGTERM } from '../../../processes/signals.js';
 import type { Task } from '../../../supervisor/primary/task.js';
 import { type JobSaves, queueSaved } from '../drain/job-save.js';
 import type { JobDeps } from '../job-deps.js';
@@ -23,6 +23,7 @@ import {
   isSaved,
   type Job,
   leftMsOf,
+  OOM_SIGNAL,
   type Step,
 } from '../records/job-record.js';
 import type { JobTable } from '../records/job-table.js';
@@ -80,7 +81,7 @@ export class Runs {
     const forgotten = run.steps.filter((each) => each.exit && each !== worst).slice(0, 1 - MAX_ENDED_STEPS);
     run.steps = run.steps.filter((each) => !forgotten.includes(each));
     if (step.token === this.table.submissionOf(job).requestKey) {
-      run.exit = exit;
+      run.exit = exit.signal === OOM_SIGNAL ? { code: 0, signal: SIGKILL } : exit;
       this.stop(job, undefined);
     }
     this.table.saveLater(job);
