@@ -112,11 +112,12 @@ export function drainTests() {
 
   // One job, because this executor polls each of its jobs only twice a minute.
   labTestWith('snakemake')(
-    'Snakemake finishes with --slurm and an account',
+    'Snakemake finishes with --slurm, without and with an account',
     async () => {
       const { stdout } = await bash(`mkdir snakemake-slurm; cd snakemake-slurm
-        printf 'rule:\\n  output: "account"\\n  shell: "echo $SLURM_JOB_ACCOUNT >{output}"\\n' >Snakefile
-        sbatch -QW -A optics --wrap true; snakemake -j 1 --slurm --default-resources slurm_account=optics mem_mb=300; cat account`);
+        printf 'rule:\\n  output: "account"\\n  shell: "printenv SLURM_JOB_ACCOUNT >{output} || touch {output}"\\n' >Snakefile
+        snakemake -j 1 --slurm --default-resources mem_mb=300 && rm account && sbatch -QW -A optics --wrap true &&
+        snakemake -j 1 --slurm --default-resources slurm_account=optics mem_mb=300; cat account`);
       expect(stdout).toMatch(/(^|\n)optics\n$/);
     },
     SLOW_MS,
