@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { promisify } from 'node:util';
+import { SUSPEND_REQUEST_FILE } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { program } from '../../libs/dvos/src/host/programs.js';
 import { startCondaChannel } from '../support/conda-channel.js';
@@ -29,6 +30,10 @@ const tool = (version) => ({
     'last/late': `#!/bin/sh\necho late ${version}\n`,
     'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes
       export PATH=$CONDA_PREFIX/first:$PATH:$CONDA_PREFIX/last LINES_OF_TOOL="one\n$WHOSE ${version}" EMPTY=\n`,
+    'etc/conda/activate.d/~last.sh': `export FORMER_FLAGS=$FLAGS CACHE=$HOME/cache
+      export FLAGS="$FLAGS -$TOOL_MODE$SUFFIX"; greet() { echo hello ${version}; }\n`,
+    'etc/conda/deactivate.d/tool.sh': `unset ONLY_IN_${version}; FLAGS=$FORMER_FLAGS
+      PATH=$(echo "$PATH" | sed "s,$CONDA_PREFIX/first:,,; s,:$CONDA_PREFIX/last,,")\n`,
   },
 });
 const PACKAGES = [
@@ -136,6 +141,11 @@ urllib.request.urlopen('http://${host}/')`;
       expect(await printedBy(script)).toBe('tool 1 mode1\ntool 1 mode1\nhello\ntool 1 mode1\ntool 1 mode1\n');
     });
 
+    test("has the task's home in the variables that its packages derive from HOME", async () => {
+      const script = 'echo $CACHE; env -u DRVS_ENVIRONMENT HOME=/home/mine bash -lc "printenv CACHE"';
+      expect(await printedBy(script)).toBe('/home/cache\n/home/mine/cache\n');
+    });
+
     test("and the department's others are chosen by conda and module, in jobs and logins", async () => {
       const packages = [channel.explicit('tool-2-0.tar.bz2')];
       const file = Buffer.from(['@EXPLICIT', ...packages].join('\n')).toString('base64');
@@ -143,7 +153,7 @@ urllib.request.urlopen('http://${host}/')`;
       const request = {
         name: 'other',
         tenant: 'fisica',
-        packages: [...planned, "variable::NOTE=it's $HOME"],
+        packages: [...planned, "variable::NOTE=it's $HOME", 'variable::SUFFIX=x'],
       };
       await succeed(stack, 'environments', request);
       const script = `#!/bin/bash
@@ -182,9 +192,25 @@ echo unreachable
     test("has the PATH and the multi-line variables of its packages' scripts, until it is left", async () => {
       const show = 'echo $(early) $(late) "$LINES_OF_TOOL" ${EMPTY-unset}';
       const script = `${show}; bash -lc '${show}'; . /etc/drvs/conda/etc/profile.d/conda.sh
-        before=$PATH; conda activate other; ${show}; srun -Q sh -c '${show}'; conda deactivate; [ "$PATH" = "$before" ] || echo $PATH`;
+        entries() { echo "$PATH" | tr : '\\n' | sort; }; before=$(entries)
+        conda activate other; ${show}; srun -Q sh -c '${show}'; conda deactivate; ${show}; [ "$(entries)" = "$before" ] || echo $PATH`;
       const of = (version: number): string => `early ${version} late ${version} one\nit's ${version}\n`;
-      expect(await printedBy(script)).toBe(of(1) + of(1) + of(2) + of(2));
+      expect(await printedBy(script)).toBe(of(1) + of(1) + of(2) + of(2) + of(1));
+    });
+
+    test.each(['bash', 'sh'])("runs its packages' scripts in the job's %s, as conda does", async (shell) => {
+      const script = `#!/bin/${shell}
+        set -eu; export HOME=/home/mine FLAGS=-g; show() { echo "$FLAGS $CACHE $(greet) \${SUFFIX-none}"; }
+        conda activate stats; show; conda activate other; show; conda activate other; show; conda deactivate; show
+        env conda run -n other printenv FLAGS`;
+      await putFile(stack, 'lab', '/home/scripts.sh', script);
+      const [own, other] = [
+        '-g -mode1 /home/mine/cache hello 1 none',
+        '-g -mode2x /home/mine/cache hello 2 x',
+      ];
+      expect(await printedBy('sbatch -QW -o c.out scripts.sh; cat c.out')).toBe(
+        `${own}\n${other}\n${other}\n${own}\n-g -mode2x\n`,
+      );
     });
 
     test('is not deleted while a job has activated it, or has inherited it and waits', async () => {
@@ -472,10 +498,7 @@ echo unreachable
       await stack.rest('PUT', 'settings/environments.sourceHosts', { value: [host] });
       await channel.publish({ name: 'extra', version: '3' });
       const listed = `[tool=1, python=0.3, aligner, hdf=*=mpi_openmpi_*, {pip: [coursetools==1.2, ${origin}/extra-3.tar.gz]}]`;
-      writeFileSync(
-        file,
-        `channels: [bioconda, lab]\ndependencies: ${listed}\nvariables:\n  TOOL_MODE: own\n`,
-      );
+      writeFileSync(file, `channels: [bioconda, lab]\ndependencies: ${listed}\nvariables:\n  SUFFIX: own\n`);
       const { packages } = await drvs(`environment build stats --replace --tenant fisica --file ${file}`);
       expect(packages).toEqual(
         expect.arrayContaining(['lab::aligner=1=0', 'hdf=1=mpi_openmpi_0', 'helper=1=pypi_0']),
@@ -493,9 +516,37 @@ echo unreachable
       await soon('it is rebuilt', async () => (await get('environments/stats')).version === 1);
       await stack.drvs(...words('drvm start again'));
       const script =
-        'tool; cat .bashrc; aligner; python -c "import coursetools, extra, helper; print(helper.version)"';
-      expect(await printedBy(script, 'again')).toBe('tool 1 own\nGREETING=hello\naligned\n1\n');
+        'tool; echo $FLAGS; cat .bashrc; aligner; python -c "import coursetools, extra, helper; print(helper.version)"';
+      expect(await printedBy(script, 'again')).toBe('tool 1 mode1\n-mode1own\nGREETING=hello\naligned\n1\n');
       expect((await get('environments/stats')).packages).toEqual(packages);
+    });
+
+    labTest("is not deleted while a task that its agent's shutdown has saved has activated it", async () => {
+      await drvs('environment build spare tool=2 --tenant fisica');
+      await drvs('drvm create idle --tenant fisica --accounts shared --cpu 0.2 --memory 256Mi --nodes node2');
+      const script = 'conda activate spare; tool; until [ -e go ]; do sleep 0.2; done; tool';
+      const { pid } = await startTask(stack, 'idle', ['bash', '-c', script]);
+      await soon('it has begun', () => stack.printed('idle', pid));
+      const agent = (await stack.parts()).find(({ name }) => name === 'node2').pid;
+      // The stack's supervisor would start the agent again.
+      const supervisor = Number(execFileSync('ps', ['-o', 'ppid=', '-p', String(agent)]));
+      process.kill(supervisor, 'SIGSTOP');
+      try {
+        const request = JSON.stringify({ unsaved: 'end', saved: [] });
+        writeFileSync(`${stack.data}/nodes/node2/${SUSPEND_REQUEST_FILE}`, request);
+        process.kill(agent, 'SIGUSR2');
+        await soon('it has failed', async () => (await get('drvms/idle')).state === 'failed');
+        expect((await stack.rest('DELETE', 'environments/spare')).body.detail).toMatch(
+          /do not respond.*idle/,
+        );
+      } finally {
+        process.kill(supervisor, 'SIGCONT');
+      }
+      await soon('it runs', async () => (await get('drvms/idle')).state === 'running');
+      await putFile(stack, 'idle', '/home/go', '');
+      expect((await stack.drvs('logs', 'idle', String(pid), '--follow')).stdout).toBe(
+        'tool 2 mode2\n'.repeat(2),
+      );
     });
   });
 });

@@ -12,6 +12,8 @@ export const environmentPrefix = (version: string): string =>
 
 /** Begins a requirement of pip, where a package of conda has its channel. */
 export const PIP_PREFIX = 'pip::';
+/** It precedes `NAME=value` among what a version was asked to have. */
+export const VARIABLE_PREFIX = 'variable::';
 /** The build by which conda lists a package that pip has installed. */
 export const PIP_BUILD = 'pypi_0';
 /** The normal form of PEP 503. */
@@ -89,6 +91,9 @@ export type Platform = z.infer<typeof Platform>;
 export const KernelName = z.enum(['python3', 'ir']);
 export type KernelName = z.infer<typeof KernelName>;
 
+/** The HOME of a build's activation scripts. In the variables that they have set, it stands for the home of each task. */
+export const BUILD_HOME = '/tmp/drvs-home';
+
 /** What an installation has found out. */
 export const EnvironmentFacts = z.object({
   /** Each as `name=version=build`, after its channel unless that is the default, and before `@` and its URL if it has one. */
@@ -108,6 +113,8 @@ export const EnvironmentSpec = z.object({
   /** Null while the department has no such environment; no task can start then. */
   version: z.uuid().nullable(),
   variables: EnvironmentFacts.shape.variables,
+  /** Those of its file, which an activation sets before it runs the packages' scripts. */
+  declaredVariables: z.array(z.string()).optional(),
   kernels: z.array(KernelName),
 });
 export type EnvironmentSpec = z.infer<typeof EnvironmentSpec>;
@@ -126,6 +133,8 @@ export const EnvironmentMethods = {
       /** By `hashKeyOf`. The file of such a package must have one of its hashes. */
       hashes: z.record(z.string(), z.array(PackageHash)).default({}),
       pipOptions: z.array(PipOption).default([]),
+      /** `NAME=value`. The packages' activation scripts see them. */
+      variables: z.array(z.string()).default([]),
       pipIndex: z.url().optional(),
       /** The hosts that packages may reach, besides those of the channels and of pip's index. */
       sourceHosts: z.array(z.string()).default([]),

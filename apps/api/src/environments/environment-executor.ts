@@ -123,7 +123,7 @@ export class EnvironmentExecutor implements StepExecutor {
   ): Promise<StepOutcome> {
     const { version, name, tenant, isRepair, channels, platform } = build;
     const requested = build.requested.map(({ spec }) => spec);
-    const { packages: asked, variables, ...checks } = requestedParts(requested);
+    const { packages: asked, ...parts } = requestedParts(requested);
     const maxMiB = await this.settings.get('images.maxMiB');
     const roomIn = (tx: Transaction): Promise<Room> => roomFor(tx, tenant.id, maxMiB, 'the environment');
     // A repaired version counts in the quota already.
@@ -149,7 +149,7 @@ export class EnvironmentExecutor implements StepExecutor {
       const reply = await agent
         .call(
           'environment.install',
-          { version, packages, platform, ...checks, ...sources, ...limits },
+          { version, packages, platform, ...parts, ...sources, ...limits },
           options,
         )
         .catch((error: unknown) => Promise.reject(explained(error, build, room)));
@@ -172,7 +172,7 @@ export class EnvironmentExecutor implements StepExecutor {
           ...installed,
           id: version,
           requested,
-          variables: mergeVariables([...installed.variables, ...variables]),
+          variables: mergeVariables([...parts.variables, ...installed.variables]),
           kernels: kernelsOf(asked),
           createdBy: context.requestedBy,
         },

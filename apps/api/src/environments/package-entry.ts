@@ -1,6 +1,6 @@
 /** Reads one entry of a list or a file: a match specification of conda, a requirement or an option of pip, or a variable. */
-import { PIP_BUILD, PIP_PREFIX, packageName, pipName } from '@drvs/contracts';
-import { CHANNEL_PREFIX, HASH_OPTION, isRequested, VARIABLE_PREFIX } from './requested.js';
+import { PIP_BUILD, PIP_PREFIX, packageName, pipName, VARIABLE_PREFIX } from '@drvs/contracts';
+import { CHANNEL_PREFIX, HASH_OPTION, isRequested } from './requested.js';
 
 /** Why an entry must change. */
 export type Problem =

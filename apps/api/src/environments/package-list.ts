@@ -10,10 +10,11 @@ import {
   msg,
   PIP_PREFIX,
   packageName,
+  VARIABLE_PREFIX,
 } from '@drvs/contracts';
 import { isDefaults } from './exported-entries.js';
 import { condaEntry, type Entry, type Omission, type Problem } from './package-entry.js';
-import { CHANNEL_PREFIX, isPackage, VARIABLE_PREFIX } from './requested.js';
+import { CHANNEL_PREFIX, isPackage } from './requested.js';
 
 export interface RequestedPackage {
   /** As in requested.ts. */

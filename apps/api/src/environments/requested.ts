@@ -3,10 +3,17 @@
  *
  *     numpy=2.1    pip::six==1.16 --hash=sha256:…    pip::--pre    variable::NAME=value    channel::bioconda
  */
-import { ChannelName, hashKeyOf, PackageHash, PackageSpec, PIP_PREFIX, PipOption } from '@drvs/contracts';
+import {
+  ChannelName,
+  hashKeyOf,
+  PackageHash,
+  PackageSpec,
+  PIP_PREFIX,
+  PipOption,
+  VARIABLE_PREFIX,
+} from '@drvs/contracts';
 import { z } from 'zod';
 
-export const VARIABLE_PREFIX = 'variable::';
 /** These entries are in falling order of priority. */
 export const CHANNEL_PREFIX = 'channel::';
 export const HASH_OPTION = ' --hash=';

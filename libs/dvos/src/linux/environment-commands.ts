@@ -4,15 +4,15 @@
  *
  *     /etc/drvs/conda/bin/                       last in the PATH
  *                     etc/profile.d/conda.sh     the shell functions
- *                     envs/NAME                  sets the shell's arguments to the prefix and the variables
+ *                     envs/NAME                  sets the shell's arguments to the prefix and the variables that precede its scripts
  *                     modules/NAME/drvs          for the site's Lmod or Environment Modules
  *                     default                    the name of the DRVM's own environment
+ *                     recorded                   sets the arguments to its prefix and the variables with which tasks start
  */
 
 import { chmodSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import type { EnvironmentSpec } from '@drvs/contracts';
-import { quote } from 'shlex';
+import { BUILD_HOME, type EnvironmentSpec, environmentPrefix } from '@drvs/contracts';
 import { replaceSetting } from '../supervisor/init/settings.js';
 import {
   ACTIVATE_PROGRAM,
@@ -25,7 +25,7 @@ import {
   type SoftwareSpec,
   softwareVariables,
 } from '../supervisor/primary/software-environment.js';
-import { SHELL_FUNCTIONS } from './environment-shell.js';
+import { quoteRecorded, SHELL_FUNCTIONS } from './environment-shell.js';
 
 export const DEFINE_COMMANDS = `[ ! -r ${SHELL_COMMANDS} ] || . ${SHELL_COMMANDS}\n`;
 
@@ -40,7 +40,9 @@ else
 fi
 `;
 
+/** As conda's own `run`, it prefers bash, which some activation scripts need. */
 const PROGRAM = `#!/bin/sh
+[ -n "\${BASH_VERSION-}" ] || [ ! -x /bin/bash ] || exec /bin/bash "$0" "$@"
 . ${SHELL_COMMANDS}
 case \${1-} in activate | deactivate)
   [ "$1 \${2-}" != "activate \${CONDA_DEFAULT_ENV:-/}" ] || exit 0
@@ -50,13 +52,28 @@ esac
 __drvs_conda "$@"
 `;
 
-const tclQuoted = (text: string): string => `"${text.replace(/[\\"$[\]{}]/g, '\\$&')}"`;
+const tclQuoted = (text: string): string =>
+  `"${text.replace(/[\\"$[\]{}]/g, '\\$&').replaceAll(BUILD_HOME, '$$env(HOME)')}"`;
 
-function argumentsOf(environment: EnvironmentSpec): string {
-  const variables = softwareVariables(environment);
-  const words = [variables.DRVS_ENVIRONMENT!, ...Object.entries(variables).map((pair) => pair.join('='))];
-  return `set -- ${words.map(quote).join(' ')}\n`;
+const settingArguments = (words: readonly string[]): string =>
+  `set -- ${words.map(quoteRecorded).join(' ')}\n`;
+
+function declaredArguments({ name, version, declaredVariables = [] }: EnvironmentSpec): string {
+  const prefix = environmentPrefix(version!);
+  return settingArguments([
+    prefix,
+    ...declaredVariables,
+    `CONDA_PREFIX=${prefix}`,
+    `CONDA_DEFAULT_ENV=${name}`,
+    `DRVS_ENVIRONMENT_NAME=${name}`,
+    'DRVS_ENVIRONMENT_SOURCED=1',
+  ]);
 }
+
+const recordedArguments = (environment: EnvironmentSpec | undefined): string =>
+  settingArguments(
+    environment?.version ? [environmentPrefix(environment.version), ...environment.variables] : [],
+  );
 
 /** It lies on top of the active environment, as modules do, so it leaves DRVS's record of that alone. */
 function moduleFileOf(environment: EnvironmentSpec): string {
@@ -93,8 +110,9 @@ export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | 
     chmodSync(join(folder, path), 0o755);
   }
   replaceSetting(join(folder, 'default'), spec?.environment?.name ?? '');
+  replaceSetting(join(folder, 'recorded'), recordedArguments(spec?.environment));
   for (const each of environments) {
-    replaceSetting(join(folder, 'envs', each.name), argumentsOf(each));
+    replaceSetting(join(folder, 'envs', each.name), declaredArguments(each));
     // Lmod ranks this version below any number, so a module of the site with the same name stays the default.
     replaceSetting(join(folder, 'modules', each.name, 'drvs'), moduleFileOf(each));
   }

@@ -6,10 +6,9 @@
 import { chmodSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type EnvironmentSpec, KernelName } from '@drvs/contracts';
-import { quote } from 'shlex';
 import { ACTIVATION_SCRIPT, replaceSetting } from '../supervisor/init/settings.js';
 import { JUPYTER_FOLDER, softwareVariables } from '../supervisor/primary/software-environment.js';
-import { ENTER_PATH, LEAVE_PATH } from './environment-shell.js';
+import { ENTER_PATH, LEAVE_PATH, quoteRecorded } from './environment-shell.js';
 
 const KERNELS: Record<KernelName, { title: string; language: string; command: string }> = {
   python3: { title: 'Python 3', language: 'python', command: 'python" -m ipykernel_launcher -f' },
@@ -25,7 +24,9 @@ export function activationScript(environment: EnvironmentSpec | undefined): stri
   const prefix = variables.DRVS_ENVIRONMENT;
   if (prefix === undefined)
     return `${LEAVE_PATH}\n${UNSET_FORMER}\n[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
-  const exports = Object.entries(variables).map(([name, value]) => `  export ${name}=${quote(value)}\n`);
+  const exports = Object.entries(variables).map(
+    ([name, value]) => `  export ${name}=${quoteRecorded(value)}\n`,
+  );
   return `${LEAVE_PATH}
 if [ "\${DRVS_ENVIRONMENT-}" != ${prefix} ]; then
   ${UNSET_FORMER}

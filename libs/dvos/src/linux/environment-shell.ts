@@ -2,6 +2,9 @@
  * The shell functions `conda` and `module`, which switch between the DRVM's software environments. They work in bash
  * and dash, also under `set -eu`. A real conda gets all that is not about those environments, and a real `module` stays.
  */
+import { BUILD_HOME } from '@drvs/contracts';
+import { quote } from 'shlex';
+import { PRINT_LISTED_VARIABLES } from '../host/environments/micromamba.js';
 import {
   ACTIVATE_PROGRAM,
   BASH_SETUP,
@@ -14,6 +17,10 @@ import {
 const SLURM_FOLDER = PATH_ANCHOR.replace(':', '/');
 const FRONT = `\${DRVS_ENVIRONMENT_PATH:-$DRVS_ENVIRONMENT/bin}`;
 const END = `\${DRVS_ENVIRONMENT_PATH_END:+:$DRVS_ENVIRONMENT_PATH_END}`;
+
+/** Quotes a value that a build has recorded, with the shell's own HOME. */
+export const quoteRecorded = (value: string): string =>
+  value.split(BUILD_HOME).map(quote).join(`"\${HOME-}"`);
 
 /** Takes the entries of the active environment out of the PATH. A task's own copies of them stay. */
 export const LEAVE_PATH = `PATH=:$PATH:
@@ -58,14 +65,45 @@ __drvs_remove_from_path() {
   PATH=\${PATH%:}
 }
 
+# Sources the packages' scripts in the folder $1, in conda's order. $2: \`-r\` reverses that.
+__drvs_source() {
+  local __folder="$DRVS_ENVIRONMENT/etc/conda/$1" __flags="$-" __outer="\${CONDA_PREFIX-}" __scripts __file __failure=0
+  [ -d "$__folder" ] || return 0
+  __scripts="$(LC_ALL=C QUOTING_STYLE=literal command ls $2 "$__folder")
+"
+  # Many scripts read variables that are not set.
+  set +u --
+  export CONDA_PREFIX="$DRVS_ENVIRONMENT"
+  while [ -n "$__scripts" ]; do
+    __file=\${__scripts%%"
+"*}
+    __scripts=\${__scripts#"$__file"?}
+    case $__file in *.sh) . "$__folder/$__file" || __failure=$? ;; esac
+  done
+  CONDA_PREFIX=$__outer
+  case $__flags in *u*) set -u ;; esac
+  case $__flags in *e*) return $__failure ;; esac
+}
+
+# A task starts with the variables that the build has recorded. Prints the names of those that have been changed since.
+__drvs_changed() {
+  local __variable
+  . ${CONDA_FOLDER}/recorded
+  [ "\${1-}" = "$DRVS_ENVIRONMENT" ] || return 0
+  shift
+  for __variable; do eval "[ \\"\\\${\${__variable%%=*}-}\\" = \\"\\\${__variable#*=}\\" ]" || printf ' %s ' "\${__variable%%=*}"; done
+}
+
 __drvs_leave() {
   [ -n "\${DRVS_ENVIRONMENT-}" ] || return 0
-  local __name __prefix="\${CONDA_PREFIX-}"
+  local __name __prefix="\${CONDA_PREFIX-}" __changed=
+  if [ -n "\${DRVS_ENVIRONMENT_SOURCED-}" ]; then __drvs_source deactivate.d -1r || return; else __changed=$(__drvs_changed); fi
 ${LEAVE_PATH}
   __drvs_remove_from_path "$DRVS_ENVIRONMENT/bin"
   __drvs_remove_from_path ${SLURM_FOLDER}
   eval "set -- CONDA_PREFIX \${DRVS_ENVIRONMENT_VARIABLES-}"
   for __name; do
+    case $__changed in *" $__name "*) continue ;; esac
     # The person's own conda may have set these since.
     case $__name in CONDA_PREFIX | CONDA_DEFAULT_ENV) [ "$__prefix" = "$DRVS_ENVIRONMENT" ] || continue ;; esac
     eval "unset $__name; [ -z \\"\\\${DRVS_FORMER_$__name+set}\\" ] || export $__name=\\"\\$DRVS_FORMER_$__name\\""
@@ -77,7 +115,7 @@ ${LEAVE_PATH}
 # $1: a name, or nothing for no environment. $2: \`below\` keeps it below the person's own conda or virtual environment.
 __drvs_enter() {
   [ -n "$1" ] || { __drvs_leave; return; }
-  local __name="$1" __place="\${2-}" __variable
+  local __name="$1" __place="\${2-}" __variable __listed= __names=' '
   __drvs_has "$1" || __drvs_unknown drvs "$1" || return
   . "${CONDA_FOLDER}/envs/$1"
   if [ ! -d "$1/conda-meta" ]; then
@@ -85,17 +123,26 @@ __drvs_enter() {
     return 1
   fi
   [ "$__name" = "$(cat ${CONDA_FOLDER}/default)" ] || ${ACTIVATE_PROGRAM} "$__name" || return
-  __drvs_leave
+  [ ! -d "$1/etc/conda/env_vars.d" ] || __listed=$(PATH=$1/bin:$PATH; python3 -I -c '${PRINT_LISTED_VARIABLES}' "$1") || return
+  __drvs_leave || return
   local __kept="\${CONDA_PREFIX:+$__place}"
+  export DRVS_ENVIRONMENT="$1"
   shift
+  eval "set -- $__listed"' "$@"'
   for __variable; do
     __name=\${__variable%%=*}
     case $__kept:$__name in below:CONDA_PREFIX | below:CONDA_DEFAULT_ENV) continue ;; esac
-    eval "unset DRVS_FORMER_$__name; [ -z \\"\\\${$__name+set}\\" ] || export DRVS_FORMER_$__name=\\"\\$$__name\\""
+    case $__names in *" $__name "*) ;; *)
+      eval "unset DRVS_FORMER_$__name; [ -z \\"\\\${$__name+set}\\" ] || export DRVS_FORMER_$__name=\\"\\$$__name\\""
+      [ "$__name" = CONDA_PREFIX ] || __names="$__names$__name "
+    esac
     export "$__variable"
   done
-  if [ -z "$__place" ]; then PATH=${SLURM_FOLDER}:${FRONT}:$PATH${END}; return; fi
+  export DRVS_ENVIRONMENT_VARIABLES="$__names"
+  if [ -z "$__place" ]; then PATH=${SLURM_FOLDER}:$DRVS_ENVIRONMENT/bin:$PATH; else
 ${ENTER_PATH}
+  fi
+  __drvs_source activate.d -1
 }
 
 # DRVS_ENVIRONMENT_STACK has the names to which \`conda deactivate\` returns, each followed by a colon.
@@ -170,7 +217,7 @@ __drvs_conda_run() (
 )
 
 __drvs_conda() {
-  local __own __name IFS=' '
+  local __own __name
   __own=$(__drvs_own_conda)
   case \${1-} in
     activate)
@@ -184,6 +231,7 @@ __drvs_conda() {
       if __drvs_serves "$__own" "$(__drvs_conda_run name "$@")"; then __drvs_conda_run run "$@"; else "$__own" "$@"; fi
       return ;;
   esac
+  local IFS=' '
   case $* in
     'shell.bash hook' | 'shell.zsh hook' | 'shell.posix hook' | 'shell.dash hook' | 'shell.sh hook')
       [ -z "$__own" ] || "$__own" "$@" || return

@@ -1,11 +1,22 @@
 /** A DRVM names its software environment, and gets the current version of it. */
-import { capabilitiesOf, DrvsError, type EnvironmentSpec, KernelName, msg } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type EnvironmentSpec,
+  KernelName,
+  msg,
+  VARIABLE_PREFIX,
+} from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
 export const WITH_CURRENT_VERSION = {
   select: {
-    versions: { orderBy: { number: 'desc' }, take: 1, select: { id: true, variables: true, kernels: true } },
+    versions: {
+      orderBy: { number: 'desc' },
+      take: 1,
+      select: { id: true, variables: true, requested: true, kernels: true },
+    },
   },
 } satisfies Prisma.EnvironmentDefaultArgs;
 
@@ -13,11 +24,15 @@ export function environmentSpecOf(
   name: string,
   row: Prisma.EnvironmentGetPayload<typeof WITH_CURRENT_VERSION> | null,
 ): EnvironmentSpec {
-  const { id = null, variables = [], kernels = [] } = row?.versions[0] ?? {};
+  const { id = null, variables = [], kernels = [], requested = [] } = row?.versions[0] ?? {};
+  const declaredVariables = requested.flatMap((text) =>
+    text.startsWith(VARIABLE_PREFIX) ? text.slice(VARIABLE_PREFIX.length) : [],
+  );
   return {
     name,
     version: id,
     variables,
+    ...(declaredVariables.length > 0 && { declaredVariables }),
     kernels: KernelName.options.filter((each) => kernels.includes(each)),
   };
 }

@@ -80,7 +80,8 @@ export async function install(
     const { failure } = await run(work, [`${prefix}/bin/python`, '-I', '-c', COMPILE_BYTECODE]);
     if (failure) await progress.log(`| Python will start slowly, without bytecode: ${printable(failure)}`);
     const packages = lockOf([...ofConda, ...(await installWithPip(work))]);
-    const variables = readVariables(await outputOf(work, activationCommand(version)), version);
+    const activated = await outputOf(work, activationCommand(version, installation.variables));
+    const variables = readVariables(activated, version);
     await outputOf(work, ['chmod', '-R', 'a+rX,go-w,ug-s', prefix]);
     return { packages, variables };
   };

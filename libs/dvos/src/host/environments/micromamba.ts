@@ -1,5 +1,6 @@
 /** The arguments of micromamba, and what it prints. */
 import {
+  BUILD_HOME,
   DEFAULT_CHANNEL,
   DrvsError,
   environmentPrefix,
@@ -9,6 +10,7 @@ import {
   type Platform,
   valueOr,
 } from '@drvs/contracts';
+import { join } from 'shlex';
 import { z } from 'zod';
 import { INSTALLER } from './sandbox.js';
 
@@ -145,20 +147,22 @@ function jsonOrNull(text: string): unknown {
   return valueOr(() => JSON.parse(text), null);
 }
 
-const EXPORT_JSON =
-  'import json, shlex, sys; [print("export", shlex.quote(f"{k}={v}")) for k, v in json.load(sys.stdin).items()]';
+/** For Python, with a prefix as its argument. Prints the variables that packages list in JSON, as a shell's words `NAME=value`. */
+export const PRINT_LISTED_VARIABLES = `import glob, json, shlex, sys
+lists = sorted(glob.glob(sys.argv[1] + "/etc/conda/env_vars.d/*"))
+print(*(shlex.quote(f"{k}={v}") for path in lists for k, v in json.load(open(path, "rb")).items()))`;
 
-/** For bash, with CONDA_PREFIX set. As in conda, the variables that packages list in JSON precede their scripts. */
-export const ACTIVATE = `export PATH=$CONDA_PREFIX/bin:${SYSTEM_PATH}
-for list in "$CONDA_PREFIX"/etc/conda/env_vars.d/*; do
-  [ ! -f "$list" ] || { exports=$(python3 -I -c '${EXPORT_JSON}' <"$list") && eval "$exports"; } || exit
-done
+/** For bash, with CONDA_PREFIX set. As in conda, the listed variables and then the `declared` words precede the scripts. */
+export const activation = (declared = ''): string => `export PATH=$CONDA_PREFIX/bin:${SYSTEM_PATH}
+[ ! -d "$CONDA_PREFIX/etc/conda/env_vars.d" ] || listed=$(python3 -I -c '${PRINT_LISTED_VARIABLES}' "$CONDA_PREFIX") || exit
+eval "export CONDA_PREFIX $listed"
+export CONDA_PREFIX ${declared}
 for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$script" ] || . "$script" >&2; done`;
 
-/** Prints the variables that the packages' activation scripts set, each ended by NUL. */
-export const activationCommand = (version: string): string[] => [
-  ...['env', '-i', `CONDA_PREFIX=${environmentPrefix(version)}`, 'HOME=/tmp', 'bash', '-c'],
-  `${ACTIVATE}\n/usr/bin/env -0`,
+/** Prints the variables that an activation sets, each ended by NUL. @param declared as `NAME=value` */
+export const activationCommand = (version: string, declared: readonly string[]): string[] => [
+  ...['env', '-i', `CONDA_PREFIX=${environmentPrefix(version)}`, `HOME=${BUILD_HOME}`, 'bash', '-c'],
+  `mkdir -p "$HOME"\n${activation(join(declared))}\n/usr/bin/env -0`,
 ];
 
 /** Reads the output of `activationCommand`. */

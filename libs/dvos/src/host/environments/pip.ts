@@ -11,7 +11,7 @@ import {
   pipName,
 } from '@drvs/contracts';
 import { z } from 'zod';
-import { ACTIVATE, uninstallable } from './micromamba.js';
+import { activation, uninstallable } from './micromamba.js';
 
 const REQUIREMENTS = '/tmp/requirements.txt';
 /** The first argument counts the requirements, which the command follows. */
@@ -25,7 +25,7 @@ interface PipRequest {
 }
 
 /** The activation gives a package that is built from source the environment's compilers. */
-const RUN = `${ACTIVATE}
+const RUN = `${activation()}
 mkdir -p /tmp/pip && printf '%s\\n' "$1" >/tmp/pip/_manylinux.py && shift
 PYTHONPATH=/tmp/pip exec "$CONDA_PREFIX/bin/python" -m pip --disable-pip-version-check "$@"`;
 

@@ -65,8 +65,9 @@ export class Launcher {
   softwareEnvironment(user: string | undefined): Record<string, string> {
     const { slice, spec, people } = this.deps;
     const { PATH = DEFAULT_ENVIRONMENT.PATH, BASH_ENV } = imageEnvironment(slice.layout.environment);
-    const env = softwareEnvironment(spec().linux, { PATH, BASH_ENV });
-    return withGpuNotice(this.deps, forAccount(env, people.accountOf(user)));
+    const account = people.accountOf(user);
+    const env = softwareEnvironment(spec().linux, { PATH, BASH_ENV }, homeOf(account));
+    return withGpuNotice(this.deps, forAccount(env, account));
   }
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */

@@ -1,5 +1,5 @@
 /** How tasks find their DRVM's software environment. A task keeps the version with which it has started. */
-import { type EnvironmentSpec, environmentPrefix, type LinuxSpec } from '@drvs/contracts';
+import { BUILD_HOME, type EnvironmentSpec, environmentPrefix, type LinuxSpec } from '@drvs/contracts';
 import { variablePairs } from './image-environment.js';
 
 /** The environment's programs follow this entry of the PATH, so the user's own and the Slurm commands come first. */
@@ -51,9 +51,15 @@ export const pathFrontOf = (variables: Record<string, string>): string =>
 export function softwareEnvironment(
   spec: SoftwareSpec | undefined,
   image: { PATH: string; BASH_ENV?: string },
+  home: string,
 ): Record<string, string> {
   if (environmentsOf(spec).length === 0) return {};
-  const variables = softwareVariables(spec?.environment);
+  const variables = Object.fromEntries(
+    Object.entries(softwareVariables(spec?.environment)).map(([name, value]) => [
+      name,
+      value.split(BUILD_HOME).join(home),
+    ]),
+  );
   const front = variables.DRVS_ENVIRONMENT ? `${pathFrontOf(variables)}:` : '';
   const path = image.PATH.replace(PATH_ANCHOR, () => PATH_ANCHOR + front);
   return {
