@@ -28,7 +28,9 @@ typedef struct user_regs_struct Registers;
 enum { ERESTARTSYS = 512, ERESTARTNOHAND = 514, ERESTART_RESTARTBLOCK = 516 };
 /* Older headers lack these. */
 enum { SYS_PIDFD_OPEN = 434, SYS_PIDFD_GETFD = 438, SYS_EPOLL_PWAIT2 = 441 };
-enum { SYSCALL_INSTRUCTION = 0x050f, UNKNOWN = -1, NEVER = -1, MEMORY_DEVICES = 1 };
+enum { SYSCALL_INSTRUCTION = 0x050f, UNKNOWN = -1, NEVER = -1 };
+/* Major device numbers. Minor 0 of the second is /dev/tty. */
+enum { MEMORY_DEVICES = 1, TERMINAL_ALIASES = 5, PSEUDO_TERMINALS = 136 };
 
 /*
  * A repeated call waits for its whole timeout again, so one that is longer than the interval between checkpoints would never
@@ -67,13 +69,18 @@ static int64_t timespec_ms(pid_t thread, uint64_t address) {
   return time.tv_sec > INT32_MAX ? INT64_MAX : time.tv_sec * 1000 + time.tv_nsec / 1000000 + 1;
 }
 
-static int64_t socket_timeout_ms(pid_t thread, int fd, int option) {
-  struct timeval time = {0};
+/* Leaves `value` alone if the descriptor is no socket. */
+static void read_socket_option(pid_t thread, int fd, int option, void *value, socklen_t bytes) {
   int process = syscall(SYS_PIDFD_OPEN, proc_number(thread, "status", "Tgid: %lld"), 0);
   int copy = syscall(SYS_PIDFD_GETFD, process, fd, 0);
-  getsockopt(copy, SOL_SOCKET, option, &time, &(socklen_t){sizeof time});
+  getsockopt(copy, SOL_SOCKET, option, value, &bytes);
   close(copy);
   close(process);
+}
+
+static int64_t socket_timeout_ms(pid_t thread, int fd, int option) {
+  struct timeval time = {0};
+  read_socket_option(thread, fd, option, &time, sizeof time);
   return time.tv_sec || time.tv_usec ? time.tv_sec * 1000 + time.tv_usec / 1000 + 1 : NEVER;
 }
 
@@ -122,9 +129,9 @@ static Wait wait_of(pid_t thread, int call, Registers *r) {
       bool is_relative = (int)(r->rsi & FUTEX_CMD_MASK) == FUTEX_WAIT;
       return (Wait){true, is_relative ? timespec_ms(thread, r->r10) : NEVER, -ETIMEDOUT};
     }
-    case SYS_accept: case SYS_accept4: case SYS_read: case SYS_readv: case SYS_recvfrom: case SYS_recvmsg: case SYS_recvmmsg:
+    case SYS_accept: case SYS_accept4: case SYS_read: case SYS_readv: case SYS_preadv2: case SYS_recvfrom: case SYS_recvmsg: case SYS_recvmmsg:
       return (Wait){true, socket_timeout_ms(thread, r->rdi, SO_RCVTIMEO), -EAGAIN};
-    case SYS_write: case SYS_writev: case SYS_sendto: case SYS_sendmsg: case SYS_sendmmsg: case SYS_sendfile:
+    case SYS_write: case SYS_writev: case SYS_pwritev2: case SYS_sendto: case SYS_sendmsg: case SYS_sendmmsg: case SYS_sendfile:
       return (Wait){true, socket_timeout_ms(thread, r->rdi, SO_SNDTIMEO), -EAGAIN};
     case SYS_connect:
     case SYS_semop: return (Wait){true, NEVER, 0};
@@ -150,27 +157,41 @@ static struct statx status_of(pid_t thread, int fd) {
 
 static bool is_pipe(pid_t thread, int fd) { return S_ISFIFO(status_of(thread, fd).stx_mode); }
 
-/* /dev/zero and /dev/urandom fill any buffer, unless they are interrupted. */
-static bool is_memory_device(pid_t thread, int fd) {
-  struct statx status = status_of(thread, fd);
-  return S_ISCHR(status.stx_mode) && status.stx_rdev_major == MEMORY_DEVICES;
+/* /dev/zero and /dev/urandom fill any buffer, a terminal may wait for VMIN bytes, and a socket for SO_RCVLOWAT. */
+static bool may_read_more(pid_t thread, const Registers *r) {
+  struct statx status = status_of(thread, r->rdi);
+  unsigned major = status.stx_rdev_major;
+  if (S_ISCHR(status.stx_mode)) return major == MEMORY_DEVICES || major == PSEUDO_TERMINALS || (major == TERMINAL_ALIASES && status.stx_rdev_minor == 0);
+  int minimum = 0;
+  if (S_ISSOCK(status.stx_mode)) read_socket_option(thread, r->rdi, SO_RCVLOWAT, &minimum, sizeof minimum);
+  return (long)r->rax < minimum;
 }
+
+/* Whether preadv2 or pwritev2 acts as readv or writev does. */
+static bool is_plain_vector_call(const Registers *r) { return (long)r->r10 == -1 && !(r->r9 & RWF_NOWAIT); }
 
 /* Whether the call, which is about to return, might have transferred more without the stop. A copy into a pipe never waits for more room. */
 static bool may_be_cut_short(pid_t thread, int call, const Registers *r) {
   if ((long)r->rax <= 0) return false;
   switch (call) {
     case SYS_write: case SYS_sendto: return r->rax < r->rdx;
-    case SYS_writev: case SYS_sendmsg: return true;
-    case SYS_read: return r->rax < r->rdx && is_memory_device(thread, r->rdi);
-    case SYS_readv: return is_memory_device(thread, r->rdi);
-    case SYS_recvfrom: return r->rax < r->rdx && r->r10 & MSG_WAITALL;
-    case SYS_recvmsg: return r->rdx & MSG_WAITALL;
+    case SYS_writev: case SYS_sendmsg: case SYS_sendmmsg: case SYS_recvmmsg: return true;
+    case SYS_pwritev2: return is_plain_vector_call(r);
+    case SYS_read: return r->rax < r->rdx && may_read_more(thread, r);
+    case SYS_readv: return may_read_more(thread, r);
+    case SYS_preadv2: return is_plain_vector_call(r) && may_read_more(thread, r);
+    case SYS_recvfrom: return r->rax < r->rdx && (r->r10 & MSG_WAITALL || may_read_more(thread, r));
+    case SYS_recvmsg: return r->rdx & MSG_WAITALL || may_read_more(thread, r);
     case SYS_getrandom: return r->rax < r->rsi;
     case SYS_sendfile: return r->rax < r->r10 && !is_pipe(thread, r->rdi);
     case SYS_splice: case SYS_copy_file_range: return r->rax < r->r8 && !is_pipe(thread, r->rdx);
     default: return false;
   }
+}
+
+/* A recvmmsg that is interrupted between two messages leaves that error in its socket, where it would fail the next call or CRIU. */
+static void clear_interruption(pid_t thread, const Registers *r) {
+  if (r->rax < (unsigned)r->rdx && !(r->r10 & (MSG_DONTWAIT | MSG_WAITFORONE))) read_socket_option(thread, r->rdi, SO_ERROR, &(int){0}, sizeof(int));
 }
 
 static bool has_transfer_tag(const Registers *r) { return (r->r11 & ~CALL_MASK) == TRANSFER_TAG && r->rcx == r->rip; }
@@ -194,6 +215,7 @@ void wait_continue(pid_t thread, bool has_restart_block) {
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (int)r.orig_rax < 0) return;
   int call = r.orig_rax;
   if (may_be_cut_short(thread, call, &r)) {
+    if (call == SYS_recvmmsg) clear_interruption(thread, &r);
     note_short_transfer(thread, STOPPED);
     r.r11 = TRANSFER_TAG | call;
     ptrace(PTRACE_SETREGS, thread, 0, &r);

@@ -30,8 +30,6 @@ const CALLS_BY_NUMBER = new Map(
 );
 const MSG_WAITALL = 0x100;
 const MSG_WAITFORONE = 0x1_0000;
-/** Those of `finish_pieces`: MSG_EOR, MSG_WAITALL, MSG_NOSIGNAL, MSG_MORE and MSG_CMSG_CLOEXEC. */
-const FINISHED_FLAGS = 0x80 | MSG_WAITALL | 0x4000 | 0x8000 | 0x4000_0000;
 /** A pipe takes a write of this size whole. */
 const PIPE_BUF = 4_096;
 /** Of `msg_control` in `struct msghdr`. */
@@ -44,7 +42,7 @@ interface Call {
 }
 
 /**
- * A call that begins after this check is not seen.
+ * A call that begins after this check is not seen. The library then still finishes it as far as it can.
  * @param pids of the host
  * @throws DrvsError with `details.pinned`
  */
@@ -80,9 +78,9 @@ async function mayBePartial(pid: number, { name, args, flags }: Call): Promise<b
 }
 
 async function isFinished(caller: TaskProcess, { name, args, flags }: Call): Promise<boolean> {
-  if (name === 'sendmmsg' || name === 'recvmmsg' || name === 'pwritev2' || flags & ~FINISHED_FLAGS)
-    return false;
-  if (name === 'recvmsg' && (await isPointerSet(caller.pid, args[1]! + CONTROL_OFFSET))) return false;
+  // The stop overwrites the size of the buffer for control messages, so the library could not deliver one.
+  const fillsMessage = (name === 'recvmsg' || name === 'recvmmsg') && (flags & MSG_WAITALL) !== 0;
+  if (fillsMessage && (await isPointerSet(caller.pid, args[1]! + CONTROL_OFFSET))) return false;
   // Its wrapper needs no injection.
   if (name === 'write' && caller.usesLibrary && process.arch === 'x64') return true;
   return (await injectionObstacle(caller)) === undefined;
