@@ -390,15 +390,24 @@ describeAsRoot('The migration of linux tasks', () => {
         checkpointEverySeconds: 1,
         restart: true,
       });
+      const options = words('run lab --node node2 --checkpoint-every 1s --restart');
+      const attached = stack.drvs(...options, PYTHON, 'printer.py', 'saved', '0');
+      const journal = () => readTaskJournal({ path: inPool('state'), guard: (work) => work() });
+      const attachedPid = async () =>
+        (await journal()).records.find(({ command }) => command.endsWith('printer.py saved 0'))?.pid;
+      await soon('the attached run has started', attachedPid);
+      const watched = await attachedPid();
+      await prints(watched, 'before');
       const countingSince = Date.now();
       await soon('a checkpoint of its counting is on record', async () => {
-        const { records } = await readTaskJournal({ path: inPool('state'), guard: (work) => work() });
-        return [saved, restarting].every(
+        const { records } = await journal();
+        return [saved, restarting, watched].every(
           (each) => records.find(({ pid }) => pid === each).checkpoints.last?.at > countingSince,
         );
       });
       await touch('saved.print');
-      await prints(restarting, 'printed');
+      for (const each of [restarting, watched])
+        for (const text of ['printed', '\nat ']) await prints(each, text);
       const { pid, unlock, outcome } = await parkMove('source');
       const counted = numbersIn('source.log');
       killSupervisor('node2');
@@ -425,10 +434,13 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(await ending(saved)).toMatchObject({ exitCode: 0 });
       expect(await ending(restarting)).toMatchObject({ exitCode: 0 });
       const output = JSON.parse((await stack.drvs('logs', 'lab', String(restarting), '--json')).stdout);
-      expect([output.stderr, output.stdout === `before\n${rows.join('')}after\n`]).toEqual([
-        'printed\n',
-        true,
-      ]);
+      const text = output.stdout.replace(/^at \d{19}$/m, 'at TIME');
+      expect(text === `before\n${rows.join('')}at TIME\nafter\n`).toBe(true);
+      const [lost, notice] = output.stderr.replace('printed\n', '').split('drvs: ');
+      expect(lost).toMatch(/^\d+\n$/);
+      expect(notice).toMatch(new RegExp(`^the last ${lost.length} bytes of stdout are from a lost run.*\n$`));
+      const { code, stderr } = await attached;
+      expect([code === 0, stderr]).toEqual([false, expect.stringContaining('includes text of a lost run')]);
 
       // Appended lines are repeated from the checkpoint on; those written at an offset are overwritten.
       const [appended, overwritten] = [numbersIn('saved.log'), numbersIn('saved.data')];

@@ -1,4 +1,4 @@
-"""Prints COUNT rows once NAME.print exists, which is after its last checkpoint, and ends once NAME.end exists."""
+"""Prints COUNT rows and the time once NAME.print exists, which is after its last checkpoint, and ends once NAME.end exists."""
 import os
 import socket
 import sys
@@ -19,6 +19,7 @@ server = socket.create_server(("127.0.0.1", 0))
 client = socket.create_connection(server.getsockname())
 for row in range(int(count)):
     print(row)
+print("at", time.time_ns(), flush=True)
 print("printed", file=sys.stderr)
 wait_for(f"{name}.end")
 print("after")

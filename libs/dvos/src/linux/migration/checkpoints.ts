@@ -263,7 +263,11 @@ export class Checkpoints {
             throw failure;
           },
         });
-        if (!isCompared) task.notice(UNCOMPARED_NOTICE);
+        if (!isCompared) {
+          if (last.output) task.supersedeOutput(last.output);
+          else task.notice(UNCOMPARED_NOTICE);
+          await deps.table.save(task);
+        }
         await restoration.release({
           onRunning: () => this.#resumed(task, last.at),
           onFailure: (_, error) => this.#resumeFailed(task, error, true),

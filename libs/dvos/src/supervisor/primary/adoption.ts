@@ -15,7 +15,7 @@ export function adopt(
   { isStorageOnly, table, tasks, streams }: Parts<'isStorageOnly' | 'table' | 'tasks' | 'streams'>,
   task: Task,
 ): void {
-  const { suspended, lost, target, isMoveResumable, attached, queued, job } = task.record;
+  const { suspended, lost, target, isMoveResumable, attached, queued, job, checkpoints } = task.record;
   if (queued && attached) streams.attach(task, attached);
   if (queued && attached?.inputEnd === 0) task.session.endInput();
   // Its client got no response, and may try again.
@@ -27,6 +27,8 @@ export function adopt(
     suspended ||
     queued ||
     lost !== undefined ||
+    // Only the former primary knew how much of a lost run's output it had repeated.
+    checkpoints?.isRepeating ||
     (target !== undefined && !isMoveResumable)
   ) {
     tasks.lose(task, PRIMARY_LOST);

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { OutputLog } from '../../processes/output-log.js';
 import { encodeFrame, Frame, PROTOCOL_VERSION, words } from '../init/frames.js';
-import { joinHandlers } from './adoption.js';
-import { Task } from './task.js';
+import { adopt, joinHandlers } from './adoption.js';
+import { LiveState, Task } from './task.js';
+import { TaskStreams } from './task-streams.js';
 
 let path: string;
 let task: Task;
@@ -16,9 +17,9 @@ const send = (type, argument, body?) => task.session.receive(encodeFrame(type, a
 const print = (text, stream = 1) => send(Frame.data, stream, Buffer.from(text));
 
 /** @param acknowledged the bytes of output that the init no longer keeps */
-function connect(acknowledged) {
+function connect(acknowledged, epoch = 0) {
   task.session.attach(() => {});
-  send(Frame.hello, PROTOCOL_VERSION, words(0, 0, 0, acknowledged));
+  send(Frame.hello, PROTOCOL_VERSION, words(epoch, 0, 0, acknowledged));
 }
 
 function checkpoint() {
@@ -34,7 +35,7 @@ async function resume(acknowledged) {
 
 async function logged() {
   await task.log.flush();
-  const pieces = await task.log.read(0);
+  const pieces = await task.readOutput(0);
   const textOf = (name) =>
     Buffer.concat(pieces.filter(({ stream }) => stream === name).map(({ bytes }) => bytes));
   return [String(textOf('stdout')), String(textOf('stderr'))];
@@ -77,27 +78,69 @@ test('output appears once after a second loss, from a checkpoint that was taken 
   expect(await logged()).toEqual(['0\n1\n2\n33\n4\n5\n', 'warning\n']);
 });
 
-test('a line that differs follows the lost text whole, after a notice', async () => {
+test('lost text that differs becomes standard error, also after a second loss', async () => {
   await resume(4);
   print('warning\n', 2);
   print('2\n3');
   print('4\n5\n');
   expect(await logged()).toEqual([
-    '0\n1\n2\n33\n34\n5\n',
-    expect.stringMatching(/^warning\ndrvs: the last 3 bytes of stdout are from a lost run.*\n$/),
+    '0\n1\n2\n34\n5\n',
+    expect.stringMatching(/^warning\n3\ndrvs: the last 2 bytes of stdout are from a lost run.*\n$/),
+  ]);
+  await resume(4);
+  print('2\n34\n6\n');
+  expect(await logged()).toEqual([
+    '0\n1\n2\n34\n6\n',
+    expect.stringMatching(/^warning\n3\ndrvs: .*\n5\ndrvs: the last 2 bytes of stdout .*\n$/),
   ]);
 });
 
-test('a task that ends before it has repeated the lost text says which text that is', async () => {
+test('lost text that a task has not repeated by its end becomes standard error', async () => {
   await resume(4);
-  print('2\n33\n');
+  print('2\n');
   send(Frame.exit, 0);
-  expect((await logged())[1]).toMatch(/^warning\ndrvs: the last 8 bytes of stderr are from a lost run.*\n$/);
+  expect(await logged()).toEqual([
+    '0\n1\n2\n',
+    expect.stringMatching(
+      /^3warning\n3\ndrvs: the last 3 bytes of stdout .*\ndrvs: the last 8 bytes of stderr .*\n$/,
+    ),
+  ]);
 });
 
-test('a primary that takes over during the repeat says that output may appear twice', async () => {
+test('an attached client that has received superseded text gets an error in place of exit code 0', async () => {
+  const streams = new TaskStreams({
+    signal: new AbortController().signal,
+    table: { alive: () => [], known: () => task, find() {} },
+    tasks: { diagnosed: () => task.record.ending },
+  });
+  const read = (attached) => streams.output({ pid: 1, offset: 0, attached }, { chunk() {} });
+  await resume(4);
+  print('other\n');
+  task.record.ending = { exitCode: 0 };
+  await expect(read(true)).rejects.toThrow('includes text of a lost run');
+  expect(await read(false)).toMatchObject({ lost: 0, exit: { exitCode: 0 } });
+});
+
+test('a handover during the repeat supersedes the text that has not been repeated yet', async () => {
+  await resume(4);
+  print('2\n');
+  task = new Task(task.record, task.log, handlersOf, LiveState.parse(task.save()));
+  connect(6, task.session.save().link.epoch);
+  print('33\n4\n');
+  expect(await logged()).toEqual([
+    '0\n1\n2\n33\n4\n',
+    expect.stringMatching(/^3warning\n3\ndrvs: the task repeats the work of a lost run.*\n$/),
+  ]);
+});
+
+test('a task resumes again, and its output appears once, after the primary has crashed during the repeat', async () => {
   await resume(4);
   print('2\n');
   task = new Task(task.record, task.log, handlersOf);
-  expect((await logged())[1]).toMatch(/^warning\ndrvs: .* may repeat what its lost run printed\n$/);
+  const lost = [];
+  adopt({ tasks: { lose: (each) => lost.push(each) } }, task);
+  expect(lost).toEqual([task]);
+  await resume(4);
+  print('2\n33\n4\n');
+  expect(await logged()).toEqual(['0\n1\n2\n33\n4\n', 'warning\n']);
 });

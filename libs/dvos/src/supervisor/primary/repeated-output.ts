@@ -1,15 +1,15 @@
 /**
  * A task that resumes from a periodic checkpoint prints again what its lost run has printed since. Readers may have that text
  * already, so the log keeps it, and the repeat is left out for as long as it is the same. Each stream is compared on its own.
+ * From the first difference on, the lost run's text is superseded: it is read as standard error, so that standard output is one run's.
  */
 import type { OutputLog } from '../../processes/output-log.js';
 import { endOf, type OutputPiece, type StreamName } from '../../processes/segments.js';
-import type { OutputMark } from '../state/task-record.js';
+import type { OutputMark, OutputRange } from '../state/task-record.js';
 
 /** The lost run's text is held in the primary's memory. */
 const MAX_REPEATED_BYTES = 16 * 1_048_576;
-const STREAMS = ['stdout', 'stderr'] as const;
-const NEWLINE = 0x0a;
+export const STREAMS = ['stdout', 'stderr'] as const;
 
 /** One stream's text from the lost run. */
 class LostText {
@@ -34,20 +34,18 @@ class LostText {
     return undefined;
   }
 
-  /** @returns the part of `bytes` that is not a repeat. After a difference, that begins with the line that differs. */
-  compare(bytes: Uint8Array): { fresh: Uint8Array; replacedBytes: number } {
-    const start = this.#repeated;
-    const expected = this.#text.subarray(start, start + bytes.length);
+  /** @returns how many of `bytes` are a repeat, from their start */
+  compare(bytes: Uint8Array): number {
+    const expected = this.#text.subarray(this.#repeated, this.#repeated + bytes.length);
     const differsAt = expected.findIndex((byte, at) => byte !== bytes[at]);
-    this.#repeated += differsAt < 0 ? expected.length : differsAt;
-    if (differsAt < 0) return { fresh: bytes.subarray(expected.length), replacedBytes: 0 };
-    const same = this.#text.subarray(0, this.#repeated);
-    const lineStart = same.lastIndexOf(NEWLINE) + 1;
+    const same = differsAt < 0 ? expected.length : differsAt;
+    this.#repeated += same;
+    return same;
+  }
+
+  /** Expects no further repeat. */
+  abandon(): void {
     this.#repeated = this.#text.length;
-    return {
-      fresh: Buffer.concat([same.subarray(lineStart), bytes.subarray(differsAt)]),
-      replacedBytes: this.#text.length - lineStart,
-    };
   }
 
   get leftBytes(): number {
@@ -59,7 +57,11 @@ export class RepeatedOutput {
   private constructor(private readonly lost: Readonly<Record<StreamName, LostText>>) {}
 
   /** @returns nothing if the lost run's text is too long, or the log no longer has all of it */
-  static async load(log: OutputLog, mark: OutputMark): Promise<RepeatedOutput | undefined> {
+  static async load(
+    log: OutputLog,
+    mark: OutputMark,
+    superseded: readonly OutputRange[],
+  ): Promise<RepeatedOutput | undefined> {
     const start = Math.min(mark.stdout, mark.stderr);
     if (log.end - start > MAX_REPEATED_BYTES) return undefined;
     const pieces: OutputPiece[] = [];
@@ -70,6 +72,7 @@ export class RepeatedOutput {
     }
     const textOf = (stream: StreamName): LostText => {
       const skipped: [number, number][] = [[0, mark[stream]], ...mark.notices];
+      for (const range of superseded) if (range.stream === stream) skipped.push([range.start, range.end]);
       return new LostText(skipped.reduce(without, pieces).filter((piece) => piece.stream === stream));
     };
     return new RepeatedOutput({ stdout: textOf('stdout'), stderr: textOf('stderr') });
@@ -84,25 +87,41 @@ export class RepeatedOutput {
     return this.lost[stream].offset;
   }
 
-  /** @returns what is new in `bytes`, and a notice to precede that if they differ from the lost run's */
-  compare(stream: StreamName, bytes: Uint8Array): { fresh: Uint8Array; notice?: string } {
-    const { fresh, replacedBytes } = this.lost[stream].compare(bytes);
-    return replacedBytes > 0 ? { fresh, notice: replacedNotice(stream, replacedBytes) } : { fresh };
+  /** @returns what is new in `bytes`. If there is any, `abandon` the stream. */
+  compare(stream: StreamName, bytes: Uint8Array): Uint8Array {
+    return bytes.subarray(this.lost[stream].compare(bytes));
   }
 
-  /** For a task that has ended without printing all of the lost run's text again. */
-  finalNotices(): string[] {
-    return STREAMS.filter((stream) => !this.lost[stream].isRepeated).map((stream) =>
-      replacedNotice(stream, this.lost[stream].leftBytes),
-    );
+  /** Ends the comparison of a stream. @returns the lost text that has not been repeated, if there is any */
+  abandon(stream: StreamName): { start: number; bytes: number } | undefined {
+    const { offset: start, leftBytes: bytes } = this.lost[stream];
+    this.lost[stream].abandon();
+    return start === undefined ? undefined : { start, bytes };
   }
 }
 
+/** For a checkpoint of release 0.5.0, which has no mark. */
 export const UNCOMPARED_NOTICE =
   'the task has resumed from a checkpoint, and the output that follows may repeat what its lost run printed';
 
-const replacedNotice = (stream: StreamName, bytes: number): string =>
-  `the last ${bytes} bytes of ${stream} are from a lost run; the task has resumed from a checkpoint, and has not printed the same again`;
+export const SUPERSEDED_NOTICE =
+  'the task repeats the work of a lost run, whose standard output for that work is now part of standard error';
+
+export const differenceNotice = (stream: StreamName, bytes: number): string =>
+  `the last ${bytes} bytes of ${stream} are from a lost run, and the resumed task has not printed the same again${stream === 'stdout' ? '; they are now part of standard error' : ''}`;
+
+/** Turns superseded text into standard error. */
+export const withSupersededAsErrors = (
+  pieces: OutputPiece[],
+  superseded: readonly OutputRange[],
+): OutputPiece[] =>
+  superseded.reduce((all, { stream, start, end }) => {
+    const inside = without(without(all, [0, start]), [end, Number.POSITIVE_INFINITY]);
+    const turned = inside.map((piece) =>
+      piece.stream === stream ? { ...piece, stream: 'stderr' as const } : piece,
+    );
+    return [...without(all, [start, end]), ...turned].sort((a, b) => a.offset - b.offset);
+  }, pieces);
 
 /** Cuts a range of offsets out of the pieces. */
 const without = (pieces: readonly OutputPiece[], [start, end]: [number, number]): OutputPiece[] =>

@@ -26,10 +26,14 @@ export class TaskStreams extends AttachedStreams {
     return {
       end: () => log.end,
       hasEnded: () => record.ending !== undefined,
-      exit: () => this.deps.tasks.diagnosed(task, { isUrgent: attached === true }),
+      exit: async () => {
+        const status = await this.deps.tasks.diagnosed(task, { isUrgent: attached === true });
+        if (attached && status.exitCode === 0 && task.hasSupersededStdout) throw mixedOutput(pid);
+        return status;
+      },
       read: (offset) => {
         this.closed.throwIfAborted();
-        return log.read(offset);
+        return task.readOutput(offset);
       },
       until: (isMet) => changes.until(isMet, signal, this.closed),
     };
@@ -97,3 +101,10 @@ export class TaskStreams extends AttachedStreams {
     if (typeof this.deps.table.find(pid)?.streams.acknowledged === 'number') super.expectClient(pid);
   }
 }
+
+const mixedOutput = (pid: number): DrvsError =>
+  new DrvsError(
+    'StateConflict',
+    msg`process ${pid} has exited with 0, but the standard output that was sent here includes text of a lost run`,
+    { hint: 'Read the output without that text with `drvs logs`.' },
+  );

@@ -12,12 +12,18 @@ import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
 import { type EndReason } from '../../processes/ending.js';
 import type { OutputLog } from '../../processes/output-log.js';
-import type { StreamName } from '../../processes/segments.js';
+import type { OutputPiece, StreamName } from '../../processes/segments.js';
 import type { Command } from '../init/command.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
-import type { OutputMark, TaskRecord } from '../state/task-record.js';
+import type { OutputMark, OutputRange, TaskRecord } from '../state/task-record.js';
 import type { Places } from './places.js';
-import { RepeatedOutput, UNCOMPARED_NOTICE } from './repeated-output.js';
+import {
+  differenceNotice,
+  RepeatedOutput,
+  STREAMS,
+  SUPERSEDED_NOTICE,
+  withSupersededAsErrors,
+} from './repeated-output.js';
 import { ScreenState, TaskScreen } from './task-screen.js';
 
 /** `lost`: it waits until no copy of it can be running, and then starts again; or it is suspended, or waits in the job queue. */
@@ -44,6 +50,8 @@ export const LiveState = z.object({
   streams: Streams,
   screen: ScreenState.optional(),
   isStopped: z.boolean(),
+  /** While it repeats a lost run: the offsets from which each stream's text has not been repeated yet. */
+  unrepeated: z.object({ stdout: z.number(), stderr: z.number() }).optional(),
 });
 export type LiveState = z.infer<typeof LiveState>;
 
@@ -154,7 +162,11 @@ export class Task {
       this.session.outputStored(log.storedEnd);
       this.pace();
     };
-    this.#abandonRepeat(live !== undefined);
+    // The comparison does not pass to the next primary. After a crash, the task resumes again (adoption.ts).
+    if (live?.unrepeated && record.checkpoints?.isRepeating) {
+      this.#setRepeat(undefined);
+      this.supersedeOutput(live.unrepeated);
+    }
     this.pace();
   }
 
@@ -266,10 +278,34 @@ export class Task {
 
   /** Before a resume from a periodic checkpoint. @returns false if its output cannot be compared with the lost run's */
   async expectRepeat(mark: OutputMark | undefined): Promise<boolean> {
-    const repeat = mark && (await RepeatedOutput.load(this.log, mark));
+    const repeat = mark && (await RepeatedOutput.load(this.log, mark, this.#superseded));
     this.receivedBefore = mark?.received;
     this.#setRepeat(repeat?.isComplete ? undefined : repeat);
     return repeat !== undefined || this.log.end === 0;
+  }
+
+  /** For a task with periodic checkpoints that will print its text from these offsets on again, without a comparison. */
+  supersedeOutput(starts: Readonly<Record<StreamName, number>>): void {
+    const streams = STREAMS.filter((stream) => starts[stream] < this.log.end);
+    for (const stream of streams) this.#supersede(stream, starts[stream]);
+    if (streams.length > 0) this.notice(SUPERSEDED_NOTICE);
+  }
+
+  get #superseded(): OutputRange[] {
+    return this.record.checkpoints?.superseded ?? [];
+  }
+
+  #supersede(stream: StreamName, start: number): void {
+    this.record.checkpoints!.superseded = [...this.#superseded, { stream, start, end: this.log.end }];
+  }
+
+  /** A client that was attached meanwhile has received that text as standard output. */
+  get hasSupersededStdout(): boolean {
+    return this.#superseded.some(({ stream }) => stream === 'stdout');
+  }
+
+  async readOutput(offset: number): Promise<OutputPiece[]> {
+    return withSupersededAsErrors(await this.log.read(offset), this.#superseded);
   }
 
   /** Adds a line of DRVS's own to its standard error. */
@@ -287,19 +323,17 @@ export class Task {
     if (this.record.checkpoints) this.record.checkpoints.isRepeating = repeat && true;
   }
 
-  /** The comparison does not pass to the next primary. */
-  #abandonRepeat(isRecordCurrent: boolean): void {
-    const { record } = this;
-    if (!record.checkpoints?.isRepeating || record.ending || record.lost !== undefined) return;
-    if (!isRecordCurrent) record.outputBase = undefined;
-    this.#setRepeat(undefined);
-    this.notice(UNCOMPARED_NOTICE);
+  #abandonRepeat(stream: StreamName): void {
+    const rest = this.#repeat?.abandon(stream);
+    if (rest === undefined) return;
+    this.#supersede(stream, rest.start);
+    this.notice(differenceNotice(stream, rest.bytes));
   }
 
   /** @returns the bytes that the lost run has not printed already */
   #withoutRepeat(repeat: RepeatedOutput, stream: StreamName, bytes: Uint8Array): Uint8Array {
-    const { fresh, notice } = repeat.compare(stream, bytes);
-    if (notice !== undefined) this.notice(notice);
+    const fresh = repeat.compare(stream, bytes);
+    if (fresh.length > 0) this.#abandonRepeat(stream);
     if (this.record.outputBase !== undefined) this.record.outputBase += fresh.length - bytes.length;
     return fresh;
   }
@@ -312,6 +346,7 @@ export class Task {
       streams,
       screen: screen?.save(screenBytes),
       isStopped: this.#isStopped,
+      unrepeated: this.#repeat && this.markOutput(),
     };
   }
 
@@ -400,7 +435,7 @@ export class Task {
         this.changes.notify();
       },
       exit: (ending) => {
-        for (const text of this.#repeat?.finalNotices() ?? []) this.notice(text);
+        for (const stream of STREAMS) this.#abandonRepeat(stream);
         this.#setRepeat(undefined);
         given.exit(ending);
       },

@@ -31,6 +31,14 @@ export const OutputMark = z.object({
 });
 export type OutputMark = z.infer<typeof OutputMark>;
 
+/** One stream's text between two offsets of a task's log. */
+export const OutputRange = z.object({
+  stream: z.enum(['stdout', 'stderr']),
+  start: z.number(),
+  end: z.number(),
+});
+export type OutputRange = z.infer<typeof OutputRange>;
+
 /** A row of the task table, as it is stored. New fields must be optional, or the journal's version must change. */
 export const TaskRecord = z.object({
   pid: z.int().min(1),
@@ -82,6 +90,8 @@ export const TaskRecord = z.object({
       isReleased: z.boolean().optional(),
       /** It has resumed, and its output is being compared with the lost run's. A stored `outputBase` may be outdated meanwhile. */
       isRepeating: z.boolean().optional(),
+      /** What lost runs have printed, and the next run has not printed again. It is read as standard error. */
+      superseded: z.array(OutputRange).optional(),
     })
     .optional(),
   /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */
