@@ -76,6 +76,10 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('ready\nbusy: ok\n');
     });
 
+    /** Holds a file lock, so that its move freezes the other tasks. */
+    const startLocker = () =>
+      startWaiting("flock lock sh -c ': >ready; until [ -e go ]; do sleep 0.1; done'");
+
     /** Runs each command in a folder of its own, and stops their task in every way that there is. */
     async function outputAfterPauses(commands: string[]) {
       const runs = commands.map(
@@ -83,8 +87,7 @@ describeAsRoot('the identity of a linux task', () => {
         until [ -e ${at}/ready ]; do kill -0 $!; sleep 0.1; done`,
       );
       const task = await startWaiting(`${runs.join('\n')}; : >ready; wait`);
-      const locker = await startWaiting("flock lock sh -c ': >ready; until [ -e go ]; do sleep 0.1; done'");
-      // This freezes the other task.
+      const locker = await startLocker();
       await move(locker.pid);
       await finish(locker);
       for (let round = 0; round < scaled({ ci: 1, lab: 2 }); round++)
@@ -101,7 +104,10 @@ describeAsRoot('the identity of a linux task', () => {
         ci: ['cc -static', 'musl-gcc -static', 'cc'],
         lab: ['cc -static', 'musl-gcc -static', 'cc -static-pie', 'musl-gcc', 'cc'],
       });
-      const commands = compilers.map((compiler) => `${compiler} -pthread ../../static-calls.c; ./a.out`);
+      const commands = [
+        ...compilers.map((compiler) => `${compiler} -pthread ../../static-calls.c; ./a.out`),
+        ...['cc -static', 'cc'].map((compiler) => `${compiler} -pthread ../../partial-calls.c; ./a.out`),
+      ];
       expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
     });
 
@@ -142,15 +148,39 @@ describeAsRoot('the identity of a linux task', () => {
 
     test.each(
       [
-        ['recvmmsg', /a.out waits in recvmmsg, which a pause could cut short/],
         ['writable-code', /a.out would count its CPU time from zero again, because .* cannot be patched/],
-        ['recvmsg', /a.out waits in recvmsg/],
+        ['wait4', /a.out would count .* the wait4 of its C library cannot be patched/],
         ['no-descriptor', /a.out waits in recvfrom/],
         ['no-addresses', /from zero again, because it is at its limit of address space/],
-      ].slice(0, scaled({ ci: 2, lab: 5 })),
+      ].slice(0, scaled({ ci: 2, lab: 4 })),
     )('keeps a static program in place, and says why: %s', (name, reason) =>
       expectStays(`${UNUSUAL}; ./a.out ${name}`, reason, /^same\n$/),
     );
+
+    test('keeps a static program that reads its CPU time from /proc in place, unless its owner allows the move', async () => {
+      const script = (variable) => `cc -static ../proc-time.c; ${variable} ./a.out`;
+      await expectStays(script(''), /read that from \/proc \(DRVS_ALLOW_CPU_TIME_RESET=1 in/, /^same\n$/);
+      const task = await startWaiting(script('DRVS_ALLOW_CPU_TIME_RESET=1'));
+      await move(task.pid);
+      expect(await finish(task)).toBe('reset\n');
+    });
+
+    labTest('keeps a static program with such a file of /proc open in place', () =>
+      expectStays(
+        `busybox sh -c 'exec 3</proc/$$/schedstat; : >ready; until [ -e go ]; do sleep 0.1; done; echo done'`,
+        /can read that from \/proc/,
+        /^done\n$/,
+      ),
+    );
+
+    test('neither moves nor freezes a task that waits in a call which cannot be finished', async () => {
+      const [task, locker] = [await startWaiting(`${UNUSUAL}; ./a.out recvmsg`), await startLocker()];
+      const reason = 'its program a.out waits in recvmsg, which a pause could cut short';
+      await expect(move(task.pid)).rejects.toThrow(reason);
+      await expect(move(locker.pid)).rejects.toThrow(`task ${task.pid} cannot be frozen: ${reason}`);
+      await finish(locker);
+      expect(await finish(task)).toBe('same\n');
+    });
 
     labTestWith('go')(
       'keeps those of a Go program that listens',

@@ -8,7 +8,7 @@
 #ifndef __x86_64__
 void patch_clock_calls(pid_t process) { (void)process; }
 /* identity-risks.ts keeps all such programs in place. */
-bool has_unpatchable_clock_call(pid_t process) { return (void)process, false; }
+const char *clock_patch_gap(pid_t process) { return (void)process, NULL; }
 #else
 #include <fcntl.h>
 #include <stdlib.h>
@@ -21,6 +21,11 @@ bool has_unpatchable_clock_call(pid_t process) { return (void)process, false; }
 enum { MOVE_TO_EAX = 0xb8, MOVE_CONSTANT = 0xc7, THREAD_PREFIX = 0x64, JUMP = 0xe9, JUMP_BYTES = 5, STUB_BYTES = 64, CHUNK_BYTES = 1 << 18 };
 /* How far before `syscall` the load of a constant number, and the start of the C library's `syscall`, may lie. */
 enum { MAX_LEAD_BYTES = 24, MAX_SHUFFLE_BYTES = 128 };
+/* From the start of /proc/self/task/%d/stat to its last part. */
+enum { MAX_PATH_LEAD_BYTES = 16 };
+enum { PUSH_CONSTANT = 0x6a, CALL = 0xe8 };
+/* The ways in which a patched process can still read the kernel's own counters. */
+enum { CODE_GAP = 1, PROC_GAP = 2, WAIT4_GAP = 4 };
 /* In place of a lead's length. */
 enum { UNPATCHABLE = -1 };
 /* A jump reaches 2 GiB. */
@@ -152,25 +157,53 @@ static void patch(uint64_t start, const uint8_t *code, size_t bytes) {
   if (pwrite(memory, jump, sizeof jump, start) == sizeof jump) for_each_thread(space.thread, move_to_stub);
 }
 
-/* Patches the region's calls, or with `is_trial` only looks at them. Returns false if one cannot be patched. */
-static bool patch_region(Region region, bool is_c_wrapped, bool is_trial) {
+/* glibc 2.41 pushes the number of wait4, and calls the function that makes every cancellable call. No patch could correct its result. */
+static bool has_cancellable_wait4(const uint8_t *code, size_t bytes) {
+  enum { NEAR = 12 };
+  for (const uint8_t *push = code; (push = memmem(push, code + bytes - push, (uint8_t[]){PUSH_CONSTANT, SYS_wait4}, 2)); push++) {
+    if (push + NEAR > code + bytes) break;
+    bool clears_r8_and_r9 = memmem(push - NEAR, 2 * NEAR, "\x45\x31\xc0", 3) && memmem(push - NEAR, 2 * NEAR, "\x45\x31\xc9", 3);
+    if (clears_r8_and_r9 && memchr(push, CALL, NEAR)) return true;
+  }
+  return false;
+}
+
+/* Whether the text has the path of a process's `stat` or `schedstat`, as in /proc/self/stat or /proc/%d/stat. Go's strings have no end mark. */
+static bool names_stat_file(const uint8_t *text, size_t bytes) {
+  static const char *const NAMES[] = {"self/stat", "/%d/stat", "/%ld/stat", "self/schedstat", "/%d/schedstat", "/%ld/schedstat"};
+  for (size_t at = 0; at < sizeof NAMES / sizeof *NAMES; at++) {
+    size_t length = strlen(NAMES[at]);
+    for (const uint8_t *found = text; (found = memmem(found, text + bytes - found, NAMES[at], length)); found++) {
+      const uint8_t *rest = found + length;
+      bool is_other_file = rest + 2 > text + bytes || *rest == 'm' || memcmp(rest, "us", 2) == 0;
+      if (!is_other_file && memmem(found - MAX_PATH_LEAD_BYTES, MAX_PATH_LEAD_BYTES + 1, "/proc/", 6)) return true;
+    }
+  }
+  return false;
+}
+
+/* Patches the region's calls, or with `is_trial` only looks at them. Returns the gaps that the patches leave. */
+static unsigned patch_region(Region region, bool is_c_wrapped, bool is_trial) {
   /* `movable_length` may read a few bytes past a call. Zeros stand for what precedes the region. */
   static uint8_t buffer[MAX_SHUFFLE_BYTES + CHUNK_BYTES + 8];
   uint8_t *code = buffer + MAX_SHUFFLE_BYTES;
-  bool is_complete = true;
+  unsigned gaps = 0;
   /* Chunks overlap, so that each call lies in one together with what precedes it. */
   for (uint64_t start = region.start, seen = 0; start + seen < region.end; seen = MAX_SHUFFLE_BYTES, start += CHUNK_BYTES - seen - 1) {
     ssize_t bytes = pread(memory, code, region.end - start < CHUNK_BYTES ? region.end - start : CHUNK_BYTES, start);
     if (bytes <= (ssize_t)seen) break;
+    if (is_trial && names_stat_file(code, bytes)) gaps |= PROC_GAP;
+    if (region.kind == CONSTANTS) continue;
+    if (is_trial && !is_c_wrapped && has_cancellable_wait4(code, bytes)) gaps |= WAIT4_GAP;
     for (const uint8_t *call = code + seen; (call = memmem(call, code + bytes - call, "\x0f\x05", SYSCALL_BYTES)); call++) {
       int length = lead_length(call, is_c_wrapped);
       if (length == 0) continue;
       lead.start = start + (call - length - code);
-      if (length == UNPATCHABLE || region.kind == CHANGING_CODE || (is_trial && !nearest_free_page())) is_complete = false;
+      if (length == UNPATCHABLE || region.kind == CHANGING_CODE || (is_trial && !nearest_free_page())) gaps |= CODE_GAP;
       else if (!is_trial) patch(lead.start, call - length, length);
     }
   }
-  return is_complete;
+  return gaps;
 }
 
 /* DRVS's own commands, as in task-processes.ts. They read no CPU time, and every task has one. */
@@ -182,9 +215,9 @@ static bool is_own_program(pid_t process) {
 }
 
 /* All code is searched each time, since some may have been loaded after the last restore. */
-static bool patch_process(pid_t process, bool is_trial) {
-  if (is_own_program(process)) return true;
-  bool is_complete = true;
+static unsigned patch_process(pid_t process, bool is_trial) {
+  if (is_own_program(process)) return 0;
+  unsigned gaps = 0;
   AddressSpace before = read_address_space(process);
   if (bypasses_wrappers(&before)) {
     char path[32];
@@ -194,15 +227,27 @@ static bool patch_process(pid_t process, bool is_trial) {
     entry = 0;
     bool is_c_wrapped = find_region(&before, LIBRARY_DATA);
     for (const Region *region = before.regions; region < before.regions + before.count; region++) {
-      if (region->kind == VDSO_CODE || region->kind == PROGRAM_CODE || region->kind == CHANGING_CODE) is_complete &= patch_region(*region, is_c_wrapped, is_trial);
+      bool is_code = region->kind == VDSO_CODE || region->kind == PROGRAM_CODE || region->kind == CHANGING_CODE;
+      if (is_code || (is_trial && region->kind == CONSTANTS)) gaps |= patch_region(*region, is_c_wrapped, is_trial);
     }
     free(space.regions);
     close(memory);
   }
   free(before.regions);
-  return is_complete;
+  return gaps;
+}
+
+static bool has_children(pid_t process) {
+  for (size_t at = 0; at < process_count; at++) {
+    if (proc_number(processes[at].host_pid, "status", "PPid: %lld") == process) return true;
+  }
+  return false;
 }
 
 void patch_clock_calls(pid_t process) { patch_process(process, false); }
-bool has_unpatchable_clock_call(pid_t process) { return !patch_process(process, true); }
+
+const char *clock_patch_gap(pid_t process) {
+  unsigned gaps = patch_process(process, true);
+  return gaps & CODE_GAP ? "code" : gaps & PROC_GAP ? "proc" : gaps & WAIT4_GAP && has_children(process) ? "wait4" : NULL;
+}
 #endif

@@ -41,7 +41,8 @@ static bool inspect(pid_t init) {
   FILE *facts = fopen(in_checkpoint("dump.facts"), "we");
   if (!facts || !list_processes(init) || !write_kernel_facts(facts) || !save_identity(facts)) return false;
   for (size_t at = 0; at < process_count; at++) {
-    if (has_unpatchable_clock_call(processes[at].host_pid)) fprintf(facts, "#unpatchable\t%d\n", processes[at].host_pid);
+    const char *gap = clock_patch_gap(processes[at].host_pid);
+    if (gap) fprintf(facts, "#clock-gap-%d\t%s\n", processes[at].host_pid, gap);
   }
   if (!take_terminals(facts, true) || fclose(facts) != 0) return false;
   FILE *image = fopen(in_checkpoint("images/terminals.img"), "we");

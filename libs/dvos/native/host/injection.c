@@ -31,6 +31,7 @@ AddressSpace read_address_space(pid_t thread) {
   size_t room = 0, bytes = 0;
   snprintf(path, sizeof path, "/proc/%d/maps", thread);
   FILE *maps = fopen(path, "re"), *found = open_memstream(&list, &bytes);
+  uint64_t code_end = 0;
   while (maps && found && getline(&line, &room, maps) > 0) {
     Region region;
     uint64_t offset;
@@ -38,6 +39,8 @@ AddressSpace read_address_space(pid_t thread) {
     line[strcspn(line, "\n")] = 0;
     if (sscanf(line, "%lx-%lx %4s %lx %*s %*s %n", &region.start, &region.end, access, &offset, &name) < 4) continue;
     region.kind = kind_of(access, offset, line + name);
+    if (region.kind == OTHER_REGION && region.start == code_end && offset > 0 && strcmp(access, "r--p") == 0) region.kind = CONSTANTS;
+    if (region.kind == PROGRAM_CODE) code_end = region.end;
     fwrite(&region, sizeof region, 1, found);
   }
   if (maps) fclose(maps);

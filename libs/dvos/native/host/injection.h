@@ -21,6 +21,8 @@ typedef struct {
     GROWING_REGION,
     /* Private and not writable, with or without a file. */
     PROGRAM_CODE,
+    /* A file's read-only data, directly after its code. */
+    CONSTANTS,
     /* Writable or shared, so that a patch would not last or would reach others. */
     CHANGING_CODE,
     VDSO_CODE,
@@ -55,7 +57,10 @@ bool map_stub_page(pid_t thread, uint64_t address);
 
 /* Makes a restored process that bypasses the wrappers read its CPU time through the library. All its threads are stopped. */
 void patch_clock_calls(pid_t process);
-/* Whether `patch_clock_calls` would find a call that it cannot patch. It changes nothing. */
-bool has_unpatchable_clock_call(pid_t process);
+/*
+ * How the process could see its CPU time go back in spite of `patch_clock_calls`: "code", "proc" or "wait4" (identity-risks.ts).
+ * NULL if it finds no such way. It changes nothing.
+ */
+const char *clock_patch_gap(pid_t process);
 
 #pragma GCC visibility pop

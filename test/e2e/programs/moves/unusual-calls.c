@@ -44,12 +44,25 @@ static void keep_time(Clock *clock) {
   assert(cpu_ms(clock) >= WORK_MS);
 }
 
-/* x86-64 code that calls clock_gettime, in memory without a file. */
+/* Puts x86-64 code in memory without a file. */
+static void *generated(const unsigned char *code, size_t bytes, int protection) {
+  void *page = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  assert(mprotect(memcpy(page, code, bytes), 4096, PROT_READ | PROT_EXEC | protection) == 0);
+  return page;
+}
+
 static Clock *generated_clock(int protection) {
   static const unsigned char CODE[] = {0xb8, SYS_clock_gettime, 0, 0, 0, 0x0f, 0x05, 0xc3};
-  void *page = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  assert(mprotect(memcpy(page, CODE, sizeof CODE), 4096, PROT_READ | PROT_EXEC | protection) == 0);
-  return page;
+  return generated(CODE, sizeof CODE, protection);
+}
+
+/* Has the instructions with which glibc 2.41 calls wait4, whatever its own C library: xor r9d, push, xor r8d, call. */
+static void wait_for_child(void) {
+  static const unsigned char CODE[] = {0x45, 0x31, 0xc9, 0x6a, SYS_wait4, 0x45, 0x31, 0xc0, 0xe8, 0, 0, 0, 0};
+  generated(CODE, sizeof CODE, 0);
+  int status;
+  if (fork() == 0) keep_time(clock_gettime), _exit(0);
+  assert(wait(&status) > 0 && status == 0);
 }
 
 /* The code appears after the first move. */
@@ -107,13 +120,12 @@ static void *send_twice(void *unused) {
   return unused;
 }
 
-static void receive_twice(bool has_control) {
+static void receive_with_control(void) {
   char bytes[2], control[64];
-  struct mmsghdr messages[2] = {{.msg_hdr = {.msg_iov = &(struct iovec){bytes, 2}, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control}}};
-  messages[1] = messages[0];
-  assert(socketpair(AF_UNIX, has_control ? SOCK_STREAM : SOCK_DGRAM, 0, ends) == 0);
+  struct msghdr message = {.msg_iov = &(struct iovec){bytes, 2}, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
+  assert(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
   pthread_create(&(pthread_t){0}, NULL, send_twice, NULL);
-  assert((has_control ? recvmsg(ends[1], &messages->msg_hdr, MSG_WAITALL) : recvmmsg(ends[1], messages, 2, 0, NULL)) == 2);
+  assert(recvmsg(ends[1], &message, MSG_WAITALL) == 2);
 }
 
 static void receive_without_descriptor(void) {
@@ -128,10 +140,11 @@ int main(int count, char **arguments) {
   const char *name = arguments[1];
   if (strcmp(name, "late-code") == 0) load_late();
   else if (strcmp(name, "writable-code") == 0) keep_time(generated_clock(PROT_WRITE));
+  else if (strcmp(name, "wait4") == 0) wait_for_child();
   else if (strcmp(name, "reused-pid") == 0) reuse_pid();
   else if (strcmp(name, "no-descriptor") == 0) receive_without_descriptor();
   else if (strcmp(name, "no-addresses") == 0) use_all_addresses();
   else if (strcmp(name, "getrandom") == 0 || strcmp(name, "urandom") == 0) read_random(*name == 'u');
-  else receive_twice(strcmp(name, "recvmsg") == 0);
+  else receive_with_control();
   return puts("same") < 0;
 }

@@ -101,6 +101,14 @@ use_diff() {
   { slowly 16 diff -rN empty ../tree || [ $? = 1 ]; } | summarize_lines
 }
 
+use_gzip() { cat ../numbers{,,,} | gzip -9 | tee result.gz | gzip -d | slowly 2000 cat | cksum; }
+
+# dd counts each short read or write in its summary.
+use_dd() {
+  dd if=/dev/urandom of=/dev/null bs=8M count=20 status=noxfer
+  slowly 2000 dd if=../numbers bs=256K status=noxfer | dd of=result bs=100K iflag=fullblock status=none
+}
+
 use_xz() { cat ../numbers{,,,} | xz -2 -T2 --block-size=1MiB >result.xz; }
 
 use_zstd() { zstd -q -17 ../numbers -o result.zst; }
@@ -241,6 +249,11 @@ use_age() {
 
 # A static program.
 use_busybox() { cat ../numbers{,,,} | busybox bzip2 >result.bz2; }
+
+use_busybox_dd() {
+  busybox dd if=/dev/urandom of=/dev/null bs=8M count=20 2>&1 | grep records
+  slowly 2000 busybox dd if=../numbers bs=256K status=none | busybox sort -r >result
+}
 
 use_busybox_find() { slowly 8 busybox find ../tree -xdev -type f | summarize_lines; }
 

@@ -7,19 +7,22 @@ import { type Localizable, msg } from '@drvs/contracts';
 import { hasIdentityLibrary, IDENTITY_FOLDER } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
 import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
-import {
-  describeProcess,
-  describeProcesses,
-  injectionObstacle,
-  readProc,
-  type TaskProcess,
-} from './task-processes.js';
+import { describeProcesses, injectionObstacle, readProc, type TaskProcess } from './task-processes.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
 const COPIERS = new Set(['cp', 'mv', 'rsync']);
 /** They take a pid with another start time for another process. */
 const START_TIME_READERS = /\/(libjvm\.so|_psutil_linux\.)/;
 const STANDARD_STREAM = /\/fd\/[012]$/;
+const STAT_FILE = /^\/proc\/\d+(\/task\/\d+)?\/(sched)?stat$/;
+/** With this variable, a program's owner accepts that a move resets its CPU time. */
+const ALLOWS_RESET = 'DRVS_ALLOW_CPU_TIME_RESET=1';
+/** By the result of `clock_patch_gap` in native/host/injection.h. */
+const CLOCK_GAPS: Partial<Record<string, Localizable>> = {
+  code: msg`it reads that in code which cannot be patched`,
+  proc: msg`it can read that from /proc`,
+  wait4: msg`it has children, and the wait4 of its C library cannot be patched`,
+};
 
 export interface IdentityChange {
   /** Whether the task has the identity library, and the restore updates its table. */
@@ -50,24 +53,27 @@ export async function identityRisk(
 /**
  * For a stopped task. A process that bypasses the library keeps its CPU time only through patches (native/host/clock-patches.c).
  * @param pids of the host
+ * @param facts of the dump, which has searched the code of such processes
  */
-export async function cpuTimeRisk(pids: readonly number[]): Promise<Localizable | undefined> {
+export async function cpuTimeRisk(
+  pids: readonly number[],
+  facts: Record<string, string> = {},
+): Promise<Localizable | undefined> {
   if (!hasIdentityLibrary(pids)) return undefined;
   for (const each of await describeProcesses(pids)) {
-    const cause = each.usesLibrary || isStarting(each) ? undefined : await injectionObstacle(each);
-    if (cause !== undefined) return cpuTimeLoss(each.name, cause);
+    if (each.usesLibrary || isStarting(each)) continue;
+    const cause = CLOCK_GAPS[facts[`#clock-gap-${each.pid}`] ?? ''] ?? (await patchObstacle(each));
+    if (cause === undefined || (await readProc(each.pid, 'environ')).split('\0').includes(ALLOWS_RESET))
+      continue;
+    return msg`its program ${each.name} would count its CPU time from zero again, because ${cause} (${ALLOWS_RESET} in its environment allows that)`;
   }
   return undefined;
 }
 
-/** @param facts of the dump, which has searched the code of such processes */
-export async function unpatchableRisk(facts: Record<string, string>): Promise<Localizable | undefined> {
-  const found = await (facts['#unpatchable'] ? describeProcess(Number(facts['#unpatchable'])) : undefined);
-  return found && cpuTimeLoss(found.name, msg`it reads that in code which cannot be patched`);
+async function patchObstacle(each: TaskProcess): Promise<Localizable | undefined> {
+  const hasStatOpen = (await openFilesOf([each.pid])).some(({ path }) => STAT_FILE.test(path));
+  return hasStatOpen ? CLOCK_GAPS.proc : injectionObstacle(each);
 }
-
-const cpuTimeLoss = (name: string, cause: Localizable): Localizable =>
-  msg`its program ${name} would count its CPU time from zero again, because ${cause}`;
 
 /** glibc's loader has not yet mapped the library, which it does before the C library. */
 const isStarting = ({ maps }: TaskProcess): boolean =>

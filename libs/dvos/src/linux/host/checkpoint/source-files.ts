@@ -11,7 +11,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import { removedBindObstacle, renamedBindsOf, useTaskPaths } from './container-files.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
-import { cpuTimeRisk, identityObstacle, identityRisk, unpatchableRisk } from './identity-risks.js';
+import { cpuTimeRisk, identityObstacle, identityRisk } from './identity-risks.js';
 import { poolTime } from './later-changes.js';
 import { mappedLockObstacle } from './mapped-locks.js';
 import {
@@ -106,9 +106,8 @@ export class SourceFiles {
     if (known !== undefined) return known;
     const files = await requireSavableFiles(pids, purpose, siteFolders, this.home);
     const hidden =
-      identityObstacle(
-        (await cpuTimeRisk(pids)) ?? (await unpatchableRisk(this.folder.factsOf('dump') ?? {})),
-      ) ?? (await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders)));
+      identityObstacle(await cpuTimeRisk(pids, this.folder.factsOf('dump'))) ??
+      (await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders)));
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
     findings.site = await this.#examineSite(files, siteFolders);
