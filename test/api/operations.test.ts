@@ -1,9 +1,11 @@
 import {
   type ContainerMethod,
   DrvsError,
+  msg,
   NO_RESOURCES,
   type OperationView,
   type RpcCallOptions,
+  textFields,
   withBody,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
@@ -323,6 +325,15 @@ describe('what a node holds is brought to what it should hold', () => {
       return row?.state === 'degraded' ? row : undefined;
     });
     expect(degraded.detail).toBe('the container on node2 has failed');
+
+    // The cause keeps its id for translation. PostgreSQL refuses a NUL, which the channel replaces.
+    const cause = textFields('detail', msg`no link to ${'a\0b'}`);
+    nodes[1]!.containers.set(drvmId, { ...good, state: 'degraded', ...cause });
+    const { detailText } = await until('the cause', async () => {
+      const row = await drvmRow(drvmId);
+      return row?.detail.includes('no link to') ? row : undefined;
+    });
+    expect(detailText).toMatchObject({ values: [{}, { id: 'no link to {0}', values: ['a\ufffdb'] }] });
     nodes[1]!.containers.set(drvmId, good);
     await until('running', async () => (await drvmRow(drvmId))?.state === 'running');
   });

@@ -36,7 +36,7 @@ export const NOT_SETTINGS = {
     list(`id drvmId tenantId nodeId pool index heldCpuMilli heldMemoryMiB heldDiskGiB heldNetworkMbps heldSince isReleased
     chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB chargedDiskGiB chargedHeldDiskGiB
     specGeneration termsGeneration appliedGeneration leaving parking isHome isInStep
-    retiring host port certificate containerState containerDetail containerVersion isStorageLost reportedAt isolation usedCpuMilli
+    retiring host port certificate containerState containerDetail containerDetailText containerVersion isStorageLost reportedAt isolation usedCpuMilli
     usedMemoryMiB processes failingCheckpoints activeJobs waitingJobs idleSince loans loanMemoryMiB`),
   NewDrvm: list('candidate whenFull dryRun'),
   // A seat and its deliveries belong to a course, and stay with the original. A token belongs to its owner.

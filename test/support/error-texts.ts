@@ -49,6 +49,7 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
   'apps/node-agent/src/inventory/cdi.ts': ['NVIDIA_REMEDY', 'remedy', 'note'],
   'apps/node-agent/src/inventory/check.ts': ['detail'],
   'apps/node-agent/src/inventory/discover.ts': ['notes.push'],
+  'apps/node-agent/src/supervisor/container-watch.ts': ['this.setState'],
   'libs/contracts/src/node-kinds.ts': ['STILL_TRYING'],
   'libs/dvos/src/host/cgroups/detect.ts': ['notes', 'notes.push', 'why'],
   'libs/dvos/src/host/network/node-key.ts': ['this.notes', 'cause'],

@@ -17,6 +17,7 @@ import { NodeInventory } from './resources.js';
 import { StorageStatus } from './storage.js';
 import { SuspendResult } from './suspension.js';
 import { ContainerLoad } from './tuning.js';
+import { LocalizableView } from './views/common.js';
 import { Verdict } from './views/diagnosis.js';
 
 /**
@@ -60,6 +61,7 @@ export const ContainerState = z.object({
   /** `stopped`: known here but not running on purpose; `failed`: it died and the supervisor gave up for now. */
   state: z.enum(['starting', 'running', 'degraded', 'stopped', 'failed']),
   detail: z.string(),
+  detailText: LocalizableView.optional(),
   osPid: z.int().nullable(),
   cpuMs: z.number(),
   residentBytes: z.number(),

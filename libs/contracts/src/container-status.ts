@@ -5,6 +5,7 @@ import { JobCounts } from './job-queue.js';
 import type { ContainerContracts } from './method-contract.js';
 import { ExtentStatus, StorageStatus } from './storage.js';
 import { ResumeRefusal } from './suspension.js';
+import { LocalizableView } from './views/common.js';
 
 /** The consensus group of a replicated DRVM as its primary sees it, by container index. */
 export const Quorum = z.object({
@@ -49,6 +50,7 @@ export const StatusMethods = {
       state: z.enum(['starting', 'running', 'degraded', 'stopping']),
       /** Why it is not `running`. */
       detail: z.string(),
+      detailText: LocalizableView.optional(),
       /** A link is down, and it has no other problem. Release 0.5.0 does not send it. */
       lacksOnlyLinks: z.boolean().optional(),
       /** It serves although it is degraded: a file is damaged, or the disk is full. */

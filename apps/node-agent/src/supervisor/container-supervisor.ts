@@ -7,9 +7,11 @@ import {
   containerName,
   DrvsError,
   hasTag,
+  msg,
   type RpcContext,
   type SuspendParams,
   type SuspendResult,
+  textFields,
   withBody,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
@@ -233,7 +235,7 @@ export class ContainerSupervisor {
       drvmId: this.drvmId,
       generation: this.#spec?.generation ?? 0,
       state,
-      detail,
+      ...textFields('detail', detail),
       restarts,
       version: (running ?? (state === 'starting' ? this.#process.recorded() : null))?.version,
       ...this.#usage.report(running, this.#spec?.index),
@@ -296,7 +298,7 @@ export class ContainerSupervisor {
       await this.#updates.apply(running, this.#spec as ContainerSpec, place);
     } catch (error) {
       this.settings.log.warn({ drvm: this.drvmId, err: error }, 'newer spec not applied yet');
-      this.#watch.setState('degraded', `its newer spec cannot be applied: ${(error as Error).message}`);
+      this.#watch.setState('degraded', msg`its newer spec cannot be applied: ${(error as Error).message}`);
     }
   }
 

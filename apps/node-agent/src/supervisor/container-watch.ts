@@ -1,5 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerSpec, type ContainerState, DrvsError } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  type ContainerState,
+  DrvsError,
+  type Localizable,
+  msg,
+  reviveMessage,
+} from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { isAlive, readStat } from '@drvs/dvos/host';
 import type { Confinement } from './confinement.js';
@@ -34,7 +41,7 @@ export interface WatchOwner {
 export class ContainerWatch {
   readonly policy = new RestartPolicy();
   state: ContainerState['state'] = 'stopped';
-  detail = '';
+  detail: Localizable = '';
   restarts = 0;
   running: Running | null = null;
   /** The reattachment to a container that outlived the previous agent. */
@@ -60,15 +67,15 @@ export class ContainerWatch {
     return this.state === 'running' || this.state === 'degraded';
   }
 
-  setState(state: ContainerState['state'], detail: string): void {
+  setState(state: ContainerState['state'], detail: Localizable): void {
     this.state = state;
     this.detail = detail;
   }
 
   note(reported: ContainerStatus): void {
-    const { state, detail } = this.owner.onStatus(reported);
+    const { state, detail, detailText } = this.owner.onStatus(reported);
     if (state === 'running') this.setState('running', '');
-    else this.setState('degraded', detail || state);
+    else this.setState('degraded', reviveMessage(detail, detailText) || state);
   }
 
   /** Waits for an adoption that is in progress. */
@@ -105,7 +112,7 @@ export class ContainerWatch {
       if (abort.signal.aborted) return;
       // The loop handles what can fail; this is a defect of the agent. It must not take other DRVMs with it.
       this.settings.log.error({ drvm: this.store.drvmId, err: error }, 'container supervision failed');
-      this.setState('failed', `the agent failed: ${(error as Error).message}`);
+      this.setState('failed', msg`the agent failed: ${(error as Error).message}`);
       this.#settleWaiters(DrvsError.from(error));
       this.#loop = null;
     });
@@ -143,11 +150,11 @@ export class ContainerWatch {
       this.restarts++;
       isFirst = false;
       const { delayMs, hasGivenUp } = this.policy.died(performance.now() - beganAt);
-      const again = `restarting in ${Math.ceil(delayMs / 1_000)} s`;
+      const again = msg`restarting in ${Math.ceil(delayMs / 1_000)} s`;
       this.settings.log.warn({ drvm: this.store.drvmId, end, delayMs }, 'container exited');
       this.setState(
         hasGivenUp ? 'failed' : 'starting',
-        hasGivenUp ? `${end}; too many failures, ${again}` : `${end}; ${again}`,
+        hasGivenUp ? msg`${end}; too many failures, ${again}` : msg`${end}; ${again}`,
       );
       this.#settleWaiters(
         new DrvsError('ContainerUnreachable', `DRVM ${this.store.drvmId} did not start: ${end}`),
@@ -230,7 +237,7 @@ export class ContainerWatch {
           return `it did not respond for ${Math.round(silentMs / 1_000)} s (${(error as Error).message}) and was killed`;
         }
         if (isAlive(running.process)) {
-          this.setState('degraded', `it is not responding: ${(error as Error).message}`);
+          this.setState('degraded', msg`it is not responding: ${(error as Error).message}`);
         }
       }
       trimLog(this.store.folder.log);

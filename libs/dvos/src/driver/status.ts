@@ -1,4 +1,4 @@
-import type { ContainerSpec } from '@drvs/contracts';
+import { type ContainerSpec, joinMessages, type Localizable, msg, textFields } from '@drvs/contracts';
 import type { ContainerOptions, ContainerStatus } from './container.js';
 
 export type LifecycleState = 'starting' | 'running' | 'stopping';
@@ -9,6 +9,7 @@ type CommonStatus = Pick<
   | 'index'
   | 'state'
   | 'detail'
+  | 'detailText'
   | 'lacksOnlyLinks'
   | 'isReady'
   | 'incarnation'
@@ -22,9 +23,9 @@ type CommonStatus = Pick<
 /** Null entries are ignored. */
 interface Problems {
   /** The container is not ready while it has one of these, or a link is down. */
-  blocking: readonly (string | null)[];
+  blocking: readonly (Localizable | null)[];
   /** It is degraded, but serves. */
-  other: readonly (string | null)[];
+  other: readonly (Localizable | null)[];
 }
 
 /** The part of a status that every kind reports in the same way. */
@@ -37,7 +38,7 @@ export function commonStatus(
   const peers = spec.peers.filter(({ index }) => index !== spec.index);
   const unlinked = peers.filter(({ index }) => !transport.isUp(index));
   const blocking = [
-    ...unlinked.map(({ nodeName }) => `no link to ${nodeName}`),
+    ...unlinked.map(({ nodeName }) => msg`no link to ${nodeName}`),
     ...problems.blocking.filter((problem) => problem !== null),
   ];
   const all = [...blocking, ...problems.other.filter((problem) => problem !== null)];
@@ -46,7 +47,7 @@ export function commonStatus(
     drvmId: spec.drvmId,
     index: spec.index,
     state: state === 'running' && all.length > 0 ? 'degraded' : state,
-    detail: all.join('; '),
+    ...textFields('detail', joinMessages(all, '; ')),
     lacksOnlyLinks: unlinked.length > 0 && all.length === unlinked.length,
     isReady: state === 'running' && blocking.length === 0,
     incarnation,

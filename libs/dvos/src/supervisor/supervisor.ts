@@ -141,7 +141,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
   status(): ContainerStatus {
     const slice = this.slice;
     const { place, failure } = this.role;
-    const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
+    const problem = slice.failure?.texts.message ?? failure?.texts.message ?? slice.refusal ?? null;
     const isUndecided = problem === null && slice.refusal === undefined && this.peers.isUp(place.index);
     const isJoining = this.#state === 'running' && isUndecided;
     const other = [

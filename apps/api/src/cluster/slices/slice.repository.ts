@@ -34,7 +34,7 @@ const CONTAINERS = {
     ), reports AS (
       SELECT * FROM jsonb_to_recordset($2::jsonb)
         AS r (node_id uuid, drvm_id uuid, state text, isolation text, used_cpu_milli int, used_memory_mib int,
-          processes int, applied_generation bigint, detail text, is_storage_lost boolean, version text,
+          processes int, applied_generation bigint, detail text, detail_text jsonb, is_storage_lost boolean, version text,
           failing_checkpoints int, active_jobs int, waiting_jobs int)
     ), seen AS (
       SELECT s.id, s.drvm_id, s.container_state AS was,
@@ -43,7 +43,7 @@ const CONTAINERS = {
         coalesce(r.isolation, s.isolation) AS isolation, coalesce(r.used_cpu_milli, 0) AS used_cpu_milli,
         coalesce(r.used_memory_mib, 0) AS used_memory_mib, coalesce(r.processes, 0) AS processes,
         coalesce(r.applied_generation, 0) AS applied_generation, b.received_at,
-        coalesce(r.detail, '') AS detail, coalesce(r.is_storage_lost, false) AS is_storage_lost, r.version,
+        coalesce(r.detail, '') AS detail, r.detail_text, coalesce(r.is_storage_lost, false) AS is_storage_lost, r.version,
         coalesce(r.failing_checkpoints, 0) AS failing_checkpoints,
         coalesce(r.active_jobs, 0) AS active_jobs, coalesce(r.waiting_jobs, 0) AS waiting_jobs
       FROM slice s JOIN beats b ON b.node_id = s.node_id
@@ -53,7 +53,8 @@ const CONTAINERS = {
       UPDATE slice SET container_state = seen.state, isolation = seen.isolation,
         used_cpu_milli = seen.used_cpu_milli, used_memory_mib = seen.used_memory_mib, processes = seen.processes,
         applied_generation = seen.applied_generation, reported_at = seen.received_at,
-        container_detail = seen.detail, is_storage_lost = seen.is_storage_lost, container_version = seen.version,
+        container_detail = seen.detail, container_detail_text = seen.detail_text,
+        is_storage_lost = seen.is_storage_lost, container_version = seen.version,
         failing_checkpoints = seen.failing_checkpoints, active_jobs = seen.active_jobs, waiting_jobs = seen.waiting_jobs
       FROM seen WHERE slice.id = seen.id AND slice.reported_at <= seen.received_at
         AND (slice.container_state, slice.isolation, slice.used_cpu_milli, slice.used_memory_mib, slice.processes, slice.applied_generation, slice.container_detail, slice.container_version, slice.failing_checkpoints, slice.active_jobs, slice.waiting_jobs)

@@ -7,6 +7,7 @@ import {
   type DrvsError,
   type Heartbeat,
   type NodeInventory,
+  type SentText,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
@@ -115,6 +116,7 @@ export class NodeReports {
         applied_generation: container.generation,
         // It may quote a log; PostgreSQL refuses NUL and lone surrogates.
         detail: container.detail.slice(0, MAX_DETAIL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' '),
+        detail_text: storableText(container.detailText),
         is_storage_lost: container.storage?.isLost,
         version: containerVersionOf(container),
         failing_checkpoints: container.failingCheckpoints,
@@ -267,4 +269,10 @@ export class NodeReports {
       (await this.database.unrestricted.event.count({ where: { drvmId, kind, at: new Date(at), data } })) > 0
     );
   }
+}
+
+/** JSON has an escape for each character that PostgreSQL refuses. A detail with one of them stays in English. */
+function storableText(text: SentText | undefined): SentText | undefined {
+  const json = JSON.stringify(text ?? null);
+  return json.length <= 4 * MAX_DETAIL_LENGTH && !json.includes('\\u') ? text : undefined;
 }

@@ -15,7 +15,7 @@ export interface SliceReport {
   index: number;
   condition: SliceCondition;
   /** The cause, as the node reports it. */
-  detail?: string;
+  detail?: Localizable;
   isStorageLost?: boolean;
 }
 
@@ -57,7 +57,8 @@ export function drvmCondition(wanted: 'running' | 'stopped', slices: readonly Sl
   }
   if (off.length === 0) return { state: 'running', detail: '' };
   const lost = off.find(({ condition, isStorageLost }) => condition === 'degraded' && isStorageLost);
-  if (lost) return { state: 'failed', ...(lost.detail === undefined ? why : { detail: lost.detail }) };
+  if (lost)
+    return { state: 'failed', ...(lost.detail === undefined ? why : textFields('detail', lost.detail)) };
   const alive = slices.some(({ condition }) => ['running', 'degraded', 'starting'].includes(condition));
   return { state: alive ? 'degraded' : 'failed', ...why };
 }

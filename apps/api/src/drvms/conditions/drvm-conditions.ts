@@ -1,4 +1,4 @@
-import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { NODE_DOWN_AFTER_MS, reviveMessage } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
@@ -40,14 +40,18 @@ export class DrvmConditions {
     if (!drvm || drvm.operations.length > 0 || drvm.sliceChanges.length > 0 || drvm.state === 'creating')
       return;
     const downSince = Date.now() - NODE_DOWN_AFTER_MS;
-    const slices = drvm.slices.map(({ node, index, containerState, containerDetail, isStorageLost }) => ({
-      detail: containerDetail,
-      isStorageLost,
-      node: node.name,
-      index,
-      condition:
-        (node.lastSeenAt ?? new Date(0)).getTime() < downSince ? 'lost' : (containerState as SliceCondition),
-    }));
+    const slices = drvm.slices.map(
+      ({ node, index, containerState, containerDetail, containerDetailText, isStorageLost }) => ({
+        detail: reviveMessage(containerDetail, containerDetailText),
+        isStorageLost,
+        node: node.name,
+        index,
+        condition:
+          (node.lastSeenAt ?? new Date(0)).getTime() < downSince
+            ? 'lost'
+            : (containerState as SliceCondition),
+      }),
+    );
     const { state, detail, detailText } = drvmCondition(drvm.wantedState, slices);
     if (state === drvm.state && detail === drvm.detail) return;
     await drvmRepository.setState(tx, drvmId, { state, detail, detailText });

@@ -11,12 +11,14 @@ import {
   DrvsError,
   type ExportedBatch,
   type KnownFiles,
+  type Localizable,
   MAX_ARCHIVE_PATH_LENGTH,
   MAX_ATTRIBUTES_LENGTH,
   MAX_OPEN_LINKS,
   msg,
   TASK_UID,
   textLengthOf,
+  textsFields,
 } from '@drvs/contracts';
 import { mapAcls, readAcls } from './archive-acls.js';
 import { readAttributes } from './archive-attributes.js';
@@ -97,7 +99,7 @@ export class HomeExport {
     }
     if (pieces.length > 0) return batch();
     const more = this.#warningCount - MAX_WARNINGS;
-    const rest = more > 0 ? [{ text: `and ${more} more`, isHarmless: false }] : [];
+    const rest = more > 0 ? [{ text: msg`and ${more} more`, isHarmless: false }] : [];
     return { pieces, body: NO_BYTES, ...warningFields([...this.#warnings, ...rest]) };
   }
 
@@ -137,13 +139,13 @@ export class HomeExport {
       else yield* this.#entry(directory, name, child);
     }
     if (hasChanged(directory.inode.stats, await directory.inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
-      this.#warn(path, 'had entries added, removed or renamed while it was read');
+      this.#warn(path, msg`had entries added, removed or renamed while it was read`);
   }
 
   async *#continueIn(parent: Directory, name: string, path: string): Walk {
     await using directory = await parent.enter(name, 'read').catch(gone);
     if (directory) yield* this.#directory(directory, path);
-    else this.#warn(path, 'was removed or renamed while it was read');
+    else this.#warn(path, msg`was removed or renamed while it was read`);
   }
 
   /** One result for each of the first names. It is undefined unless that is an unchanged file or a small one. */
@@ -213,8 +215,9 @@ export class HomeExport {
     if (directory) yield* this.#directory(directory, path);
     else if (target) yield whole({ ...this.#entryOf(path, inode!.stats), target });
     else if (kind === 'file') yield* this.#file(inode!, path);
-    else if (inode && kind === null) this.#warn(path, 'is a FIFO, socket or device, and was left out', true);
-    else this.#warn(path, 'was removed or renamed before it was read');
+    else if (inode && kind === null)
+      this.#warn(path, msg`is a FIFO, socket or device, and was left out`, true);
+    else this.#warn(path, msg`was removed or renamed before it was read`);
   }
 
   async *#file(inode: Inode, path: string): Walk {
@@ -240,7 +243,7 @@ export class HomeExport {
       offset += length;
     } while (offset < entry.size);
     if (hasChanged(stats, await inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
-      this.#warn(path, 'changed while it was read, and its copy may be inconsistent');
+      this.#warn(path, msg`changed while it was read, and its copy may be inconsistent`);
   }
 
   #entryOf(path: string, stats: BigIntStats): ArchiveEntry {
@@ -268,7 +271,7 @@ export class HomeExport {
     const attributes = this.attributeCalls && (await readAttributes(this.attributeCalls, inode));
     if (!attributes) return;
     if (JSON.stringify(attributes).length <= MAX_ATTRIBUTES_LENGTH) entry.attributes = attributes;
-    else this.#warn(entry.path, 'has extended attributes that are too large, and they were left out');
+    else this.#warn(entry.path, msg`has extended attributes that are too large, and they were left out`);
   }
 
   #inodeOf({ dev, ino, nlink, size, mtimeNs }: BigIntStats): ArchivePiece['inode'] {
@@ -290,25 +293,30 @@ export class HomeExport {
     if (first !== undefined && --first.namesLeft === 0) this.#firstNames.delete(key);
     if (first !== undefined) return first.path;
     if (this.#firstNames.size < MAX_OPEN_LINKS) this.#firstNames.set(key, { path, namesLeft: names - 1 });
-    else this.#warn(path, 'is a hard link, and was stored as a copy', true);
+    else this.#warn(path, msg`is a hard link, and was stored as a copy`, true);
     return path;
   }
 
-  #warn(path: string, text: string, isHarmless = false): void {
+  #warn(path: string, text: Localizable, isHarmless = false): void {
     if (this.#warningCount++ < MAX_WARNINGS)
-      this.#warnings.push({ text: `/${path.slice(0, 300)} ${text}`, isHarmless });
+      this.#warnings.push({ text: msg`/${path.slice(0, 300)} ${text}`, isHarmless });
   }
 }
 
 interface Warning {
-  text: string;
+  text: Localizable;
   /** The backup still has every byte of every file. */
   isHarmless: boolean;
 }
 
-const warningFields = (all: readonly Warning[]): Pick<ExportedBatch, 'warnings' | 'harmlessWarnings'> => ({
-  warnings: all.map(({ text }) => text),
-  harmlessWarnings: all.filter(({ isHarmless }) => isHarmless).map(({ text }) => text),
+const warningFields = (
+  all: readonly Warning[],
+): Pick<ExportedBatch, 'warnings' | 'warningTexts' | 'harmlessWarnings'> => ({
+  ...textsFields(
+    'warning',
+    all.map(({ text }) => text),
+  ),
+  harmlessWarnings: all.filter(({ isHarmless }) => isHarmless).map(({ text }) => String(text)),
 });
 
 const whole = (entry: ArchiveEntry): Piece => ({ entry, offset: 0, bytes: NO_BYTES });

@@ -51,8 +51,8 @@ class Drvm {
     const batches = [];
     for (let sequence = 0; ; sequence++) {
       const batch = await this.call('archive.read', { session, sequence });
-      const { pieces, warnings, harmlessWarnings } = ArchiveMethods['archive.read'].result.parse(batch);
-      if (pieces.length === 0) return { batches, warnings, harmlessWarnings };
+      const { pieces, ...notes } = ArchiveMethods['archive.read'].result.parse(batch);
+      if (pieces.length === 0) return { batches, ...notes };
       batches.push(batch);
       between(pieces);
     }
@@ -338,9 +338,10 @@ describe('a backup', () => {
       truncate -s 8M sparse; echo x >> sparse; truncate -s 16M sparse`);
     const before = lab.listing();
     lab.sh('mkfifo fifo');
-    const { batches, warnings, harmlessWarnings } = await lab.backUp();
+    const { batches, warnings, warningTexts, harmlessWarnings } = await lab.backUp();
     expect(warnings).toEqual(['/home/fifo is a FIFO, socket or device, and was left out']);
     expect(harmlessWarnings).toEqual(warnings);
+    expect(warningTexts).toMatchObject([{ values: ['home/fifo', { id: expect.stringContaining('FIFO') }] }]);
     const other = new Drvm(2, 0);
     other.sh('mkdir d; echo old > d/old');
     const { ino } = fs.statSync(other.home);
