@@ -41,7 +41,7 @@ const OTHER_OBSTACLES = [
   'a locked file open, on a FUSE pool such as MooseFS',
   'an attached device or folder',
   'a static or Go program that updates or copies files',
-  'a thread that waits in `recvmmsg` for several messages',
+  'a thread in `recvmsg` with `MSG_WAITALL` and a control buffer',
 ];
 
 export function unchangedTests(lab) {
