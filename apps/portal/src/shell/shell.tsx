@@ -1,5 +1,5 @@
 'use client';
-import { AppShell, Burger, Button, Group, NavLink, Text } from '@mantine/core';
+import { Burger, Button, Group, NavLink, Text } from '@mantine/core';
 import { useDisclosure } from '@mantine/hooks';
 import { IconChevronDown, IconKey, IconLogout, IconUser } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
@@ -20,6 +20,7 @@ import { Logo } from './logo';
 import { OperationsDrawer } from './operations-drawer';
 import { usePlaces } from './places';
 import { Preferences } from './preferences';
+import classes from './shell.module.css';
 import { Shortcuts } from './shortcuts';
 import { SiteNotices, SupportLink } from './site-notices';
 import { ViewAsBanner } from './view-as-banner';
@@ -56,15 +57,11 @@ export function Shell({ children }: { children: ReactNode }) {
       </Kiosk>
     );
   return (
-    <AppShell
-      header={{ height: 56 }}
-      navbar={{ width: 228, breakpoint: 'sm', collapsed: { mobile: !isOpen } }}
-      padding={{ base: 'sm', sm: 'lg' }}
-    >
+    <div className={classes.shell}>
       <a className="skip" href="#content">
         {t('skip')}
       </a>
-      <AppShell.Header>
+      <header className={classes.header}>
         <Group h="100%" px={{ base: 'xs', xs: 'md' }} gap={0} justify="space-between" wrap="nowrap">
           <Group gap="sm" wrap="nowrap">
             <Burger opened={isOpen} onClick={toggle} hiddenFrom="sm" size="sm" aria-label={t('menu')} />
@@ -117,8 +114,8 @@ export function Shell({ children }: { children: ReactNode }) {
             </Menu>
           </Group>
         </Group>
-      </AppShell.Header>
-      <AppShell.Navbar p="xs" aria-label={t('navigation')} style={{ overflowY: 'auto' }}>
+      </header>
+      <nav className={classes.navigation} aria-label={t('navigation')} data-open={isOpen}>
         {places.map(({ href, key, icon: Icon, group }, at) => (
           <Fragment key={href}>
             {group && group !== places[at - 1]?.group && (
@@ -141,13 +138,13 @@ export function Shell({ children }: { children: ReactNode }) {
           </Fragment>
         ))}
         <SupportLink />
-      </AppShell.Navbar>
-      <AppShell.Main id="content">
+      </nav>
+      <main className={classes.main} id="content">
         <ViewAsBanner />
         <SiteNotices />
         <ExpiryNotices />
         {children}
-      </AppShell.Main>
-    </AppShell>
+      </main>
+    </div>
   );
 }
