@@ -83,9 +83,12 @@ const FULL_QUEUE = {
 };
 
 async function containerCall(agent, drvmId, method, params) {
-  if (method in FULL_QUEUE) return FULL_QUEUE[method](params);
+  // 0.5.0 ignores a parameter that it does not know.
+  const known = agent.version === '0.5.0' ? { ...params, isForced: undefined } : params;
+  if (method in FULL_QUEUE) return FULL_QUEUE[method](known);
   if (method === 'process.list') return tasks;
   if (method.startsWith('archive.')) return { files: 0, bytes: 0, pieces: [] };
+  if (method === 'job.export') return { jobs: 0, lost: [] };
   if (method === 'pool.usage') return { usedBytes: homeBytes };
   if (method === 'home.move') {
     const homeEpoch = agent.specs.get(drvmId).homeEpoch + 1;
@@ -271,6 +274,83 @@ describe('the spec of a linux DRVM', () => {
   );
 });
 
+describe('an adoption keeps the slice that is no peer', () => {
+  /** Leaves the DRVM on `n2` alone, and then sets the database back to an earlier spec of that node. */
+  async function quarantine(dvos, cause, release, isInDump = true) {
+    const [first, second] = await Promise.all(
+      ['n1', 'n2'].map((name) => node(name, [`dvos:${dvos}`, 'pool:a'])),
+    );
+    const id = await create({ dvos, cpu: 2, memoryMiB: 6000, nodes: ['n2', 'n1'] });
+    if (cause === 'parked') await succeeds(rest('POST', 'nodes/n1/drain'));
+    else await cluster.lose(first).then(() => fence('n1'));
+    await until('n2 has its last spec', async () => {
+      const { specGeneration } = await db.slice.findFirst({ where: { nodeId: second.nodeId } });
+      const { generation, peers } = second.specs.get(id);
+      return peers.length === 1 && generation === Number(specGeneration);
+    });
+    const spec = structuredClone(second.specs.get(id));
+    spec.definition.exclusive = true;
+    if (release === '0.5.0') delete spec.definition.parked;
+    second.describe = () => ({
+      spec,
+      index: 0,
+      wanted: 'running',
+      home: { index: 0, epoch: 0 },
+      hasFiles: false,
+      folder: '/',
+    });
+    await db.$transaction(async (tx) => {
+      if (!isInDump) await tx.slice.deleteMany({ where: { nodeId: first.nodeId } });
+      await tx.slice.updateMany({ where: { nodeId: second.nodeId }, data: { specGeneration: spec.generation - 1 } });
+    });
+    await until('it is quarantined', () => db.quarantinedCopy.count({ where: { reason: 'newer' } }));
+    return spec;
+  }
+  const memoryOf = async () => (await db.slice.aggregate({ _sum: { memoryMiB: true } }))._sum.memoryMiB;
+
+  test.each([
+    ['vm', 'parked', 'this release'],
+    ['vm', 'parked', '0.5.0'],
+    ['linux', 'fenced', '0.5.0'],
+  ])(
+    'of a %s DRVM when it is %s, by a spec of %s',
+    async (dvos, cause, release) => {
+      await quarantine(dvos, cause, release);
+      expect((await rest('POST', 'quarantine/lab/adopt', {})).nodes).toEqual(['n2', 'n1']);
+      expect(await memoryOf()).toBe(6000);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'without the part that was moving away from its fenced node',
+    async () => {
+      const { definition } = await quarantine('linux', 'fenced', 'this release');
+      const before = { ...definition.guaranteed, memoryMiB: 2000, cpuMilli: 500, diskGiB: 1 };
+      definition.incoming = {
+        sourceIndex: 1,
+        sourceGuaranteed: definition.parked[0].guaranteed,
+        merge: { guaranteed: before, ceiling: before, pids: [] },
+      };
+      await rest('POST', 'quarantine/lab/adopt', {});
+      expect(await memoryOf()).toBe(5000);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'or refuses, if neither a spec of 0.5.0 nor the database names its node',
+    async () => {
+      await quarantine('vm', 'parked', '0.5.0', false);
+      await expect(rest('POST', 'quarantine/lab/adopt', {})).rejects.toThrow('slices with 2 GiB of disk');
+      expect((await rest('POST', 'quarantine/lab/adopt', { partial: true })).warnings).toContain(
+        'slices with 2 GiB of disk were left out',
+      );
+    },
+    TEST_MS,
+  );
+});
+
 describe('the nodes of a linux DRVM', () => {
   test(
     'can run it and share its pool, when it is created, grows and is drained',
@@ -448,6 +528,18 @@ test(
     };
     await succeeds(rest('PATCH', 'drvms/lab', { nodes: { remove: ['n1'] } }));
     expect(tasks.map(({ node }) => node)).toEqual(['n3', 'n3', 'n3']);
+  },
+  TEST_MS,
+);
+
+test(
+  'a node leaves a full DRVM whose primary still runs 0.5.0',
+  async () => {
+    for (const agent of await nodes('n1', 'n2', 'n3')) agent.version = '0.5.0';
+    await create({ nodes: ['n1', 'n2', 'n3'] });
+    tasks = [task(1, 'n1'), task(2, 'n3')];
+    await succeeds(rest('PATCH', 'drvms/lab', { nodes: { remove: ['n1'] } }));
+    expect(tasks.map(({ node }) => node)).toEqual(['n2', 'n3']);
   },
   TEST_MS,
 );
@@ -902,6 +994,7 @@ testWith('restic')(
   'the end of a lease keeps the folder in the pool until the retention period is over',
   async () => {
     const [agent] = await nodes('n1');
+    agent.callFiles = () => ({ inodes: [] });
     const drvmId = await create({ lease: { forSeconds: 3600 } });
     const isDeleted = () => agent.calls.some(({ method }) => method === 'pool.deleteFolder');
     const afterLook = (what, condition) =>
@@ -911,7 +1004,11 @@ testWith('restic')(
     await afterLook('it is stopped', () => db.drvm.count({ where: { id: drvmId, state: 'stopped' } }));
     expect(isDeleted()).toBe(false);
     await db.lease.update({ where: { drvmId }, data: { keepSeconds: 0 } });
-    await afterLook('it is deleted', async () => (await db.drvm.count({ where: { id: drvmId } })) === 0);
+    await afterLook('it is deleted or kept', async () => {
+      const lease = await db.lease.findUnique({ where: { drvmId } });
+      return !lease || lease.keptBecause !== null;
+    });
+    expect(await db.lease.findUnique({ where: { drvmId } })).toBeNull();
     expect(isDeleted()).toBe(true);
   },
   TEST_MS,

@@ -77,6 +77,18 @@ export const ParkedSlice = z.object({
 });
 export type ParkedSlice = z.infer<typeof ParkedSlice>;
 
+/** An unfinished move into a slice. Until it ends, the source and the target both hold the resources that move. */
+export const IncomingMove = z.object({
+  sourceIndex: z.int(),
+  /** The move is over once the source has another size. */
+  sourceGuaranteed: ResourceAmounts,
+  /** Set if the target existed before the move: its size then, and the processes that move into it. */
+  merge: z
+    .object({ guaranteed: ResourceAmounts, ceiling: ResourceAmounts, pids: z.array(z.int()) })
+    .optional(),
+});
+export type IncomingMove = z.infer<typeof IncomingMove>;
+
 /** All a container needs to start; the agent keeps it on disk and can start the container again without the API. */
 export const ContainerSpec = z.object({
   drvmId: z.string(),
@@ -116,7 +128,11 @@ export const ContainerSpec = z.object({
       deviceKeys: z.array(z.string()),
       /** Of a private DRVM. */
       shares: z.array(RecordedShare).optional(),
+      /** Absent only from the specs that 0.5.0 and earlier releases have stored. */
       parked: z.array(ParkedSlice).optional(),
+      incoming: IncomingMove.optional(),
+      /** Of a DRVM that a drain has suspended: the indexes of the slices whose nodes it waits for. */
+      suspendedFor: z.array(z.int()).optional(),
     })
     .optional(),
   /** Of this node. */

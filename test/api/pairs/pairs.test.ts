@@ -30,6 +30,12 @@ const drain = (node, more?) => post('maintenances', { nodes: [node], staysDraine
 const backUp = () => post('backups', { drvm: 'lab' });
 const otherThan = (node) => (node === 'n1' ? 'n2' : 'n1');
 
+async function drainUntilMigration() {
+  const isMoving = site.hold('process.migrate');
+  await post('nodes/n1/drain');
+  await isMoving;
+}
+
 const STATES = {
   parked: () => site.succeeds(drain('n1')),
   async saved() {
@@ -57,10 +63,12 @@ const STATES = {
     await site.succeeds(drain('n2', { suspend: true }));
     expect((await lab()).state).toBe('stopped');
   },
-  async moving() {
-    const isMoving = site.hold('process.migrate');
-    await post('nodes/n1/drain');
-    await isMoving;
+  moving: drainUntilMigration,
+  async merging() {
+    site.size.memoryMiB = 3000;
+    await site.succeeds(site.rest('PATCH', 'drvms/lab', { memoryMiB: 3000 }));
+    await drainUntilMigration();
+    expect(site.agents.get('n2').specs.get(site.labId).limits.memoryMiB).toBe(3000);
   },
   async 'backing up'() {
     const isReading = site.hold('archive.read');
@@ -93,7 +101,7 @@ async function lose(node) {
   run.lost = node;
 }
 
-async function restoreDatabase() {
+async function restoreDatabase(warnings = []) {
   await site.restartApi(run.dump);
   site.release();
   run.backup = undefined;
@@ -107,7 +115,7 @@ async function restoreDatabase() {
   });
   await site.idle();
   for (const { drvmId } of run.quarantined)
-    expect((await post(`quarantine/${drvmId}/adopt`, {})).warnings).toEqual([]);
+    expect((await post(`quarantine/${drvmId}/adopt`, {})).warnings).toEqual(warnings);
   await post('recovery/confirm', { keepCredentials: true });
 }
 
@@ -150,12 +158,9 @@ const EVENTS = {
       else await dump();
     },
     async during(state) {
-      await restoreDatabase();
+      const target = { moving: 'n3', merging: 'n2' }[state];
+      await restoreDatabase(target && [`its unfinished move from n1 to ${target} is being rolled back`]);
       if (state === 'lent') expect(run.quarantined).toEqual([]);
-      // A known limit: the specs do not say that a slice is moving, so the adoption keeps it on both nodes.
-      if (state === 'moving') site.size = { cpu: 3, memoryMiB: 9000, diskGiB: 6 };
-      // The dump does not know that a drain has suspended it.
-      run.mayBeStopped = state === 'suspended';
     },
   },
   'a restore of the database of that moment': {
@@ -226,7 +231,9 @@ async function expectWhole() {
       const { limits, linux, peers, definition } = specOf(node);
       const hasPeers = String(peers.map(({ nodeName }) => nodeName).sort()) === String(names);
       return (
-        hasPeers && !definition.parked && limits.memoryMiB + (linux.loans?.lent.memoryMiB ?? 0) === memoryMiB
+        hasPeers &&
+        definition.parked.length === 0 &&
+        limits.memoryMiB + (linux.loans?.lent.memoryMiB ?? 0) === memoryMiB
       );
     }),
   );
@@ -242,13 +249,15 @@ async function expectWhole() {
 const ALL = Object.keys(STATES).flatMap((state) => Object.keys(EVENTS).map((event) => [state, event]));
 const ONCE_FAILED = [
   ['parked', "the loss of the primary's node"],
-  ['parked', 'a restore of an earlier database'],
+  ['suspended', 'a restore of an earlier database'],
+  ['moving', 'a restore of an earlier database'],
+  ['merging', 'a restore of an earlier database'],
   ['lent', 'a restore of the database of that moment'],
 ];
 const others = ALL.filter((pair) => !ONCE_FAILED.some((each) => String(each) === String(pair)));
 const sample = [
   ...ONCE_FAILED,
-  ...(await fc.sample(fc.constantFrom(...others), { numRuns: 1, unbiased: true })),
+  ...(await fc.sample(fc.constantFrom(...others), { numRuns: 1, plugins: [fc.unbiased()] })),
 ];
 
 for (const [state, event] of scaled({ ci: sample, lab: ALL })) {

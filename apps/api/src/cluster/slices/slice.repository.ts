@@ -1,3 +1,4 @@
+import type { IncomingMove } from '@drvs/contracts';
 import type { Parking } from '@drvs/policy';
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
@@ -141,6 +142,14 @@ export const sliceRepository = {
 
   async setParking(tx: Writer, where: Where, parking: Parking | null): Promise<void> {
     await tx.slice.updateMany({ where, data: { parking } });
+  },
+
+  /** A DRVM has one move at a time, so this forgets any other. It renews the specs that change. */
+  async setIncoming(tx: Writer, drvmId: string, target?: { id: string; move: IncomingMove }): Promise<void> {
+    const [id, move] = target ? [target.id, JSON.stringify(target.move)] : [null, null];
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation'),
+        incoming = CASE WHEN id = ${id}::uuid THEN ${move}::jsonb END
+      WHERE drvm_id = ${drvmId}::uuid AND (id = ${id}::uuid OR incoming IS NOT NULL)`;
   },
 
   /** A slice that was leaving stays, under a new index. */

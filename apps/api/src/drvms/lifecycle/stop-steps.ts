@@ -80,6 +80,9 @@ export class StopSteps {
         const nodeId = context.params.drainedNodeId as string | undefined;
         if (nodeId) await sliceRepository.setParking(tx, { drvmId, nodeId }, 'suspended');
         else if (kind === 'drvm.stop' || isSuspend) await drvmRepository.release(tx, drvmId, isSuspend);
+        // The specs still say that a drain has suspended it, and an adoption would resume it.
+        if (!isSuspend && (await tx.slice.count({ where: { drvmId, parking: 'suspended' } })) > 0)
+          await sliceRepository.renewTerms(tx, drvmId);
       },
       result: {
         drvm: name,

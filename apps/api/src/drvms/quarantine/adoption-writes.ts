@@ -63,8 +63,7 @@ export async function writeAdoption(
       host,
       port,
       certificate,
-      // A DRVM that a drain has suspended still resumes with its node.
-      parking: wanted === 'stopped' ? waitingFor(recorded, nodeId) : null,
+      parking: wanted === 'stopped' ? waitingFor(adoption, member) : null,
       containerState: wanted === 'running' ? 'starting' : 'stopped',
       ...termsIn(spec),
     });
@@ -109,6 +108,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
       stops: latest.stops ?? 0,
       wantedState: primary.wanted,
       state: primary.wanted,
+      ...(latest.definition?.suspendedFor && { suspendedAt: recorded?.suspendedAt ?? new Date() }),
       ...(primary.wanted === 'running' && { suspendedAt: null }),
       detail: '',
       request: {
@@ -134,7 +134,9 @@ function termsIn({ definition, limits }: ContainerSpec) {
   return { ...termColumns({ guaranteed, ceiling, held: guaranteed }), exclusive };
 }
 
-function waitingFor(recorded: SpecifiedDrvm | null, nodeId: string): string | null {
+/** A DRVM that a drain has suspended still resumes with its node. */
+function waitingFor({ recorded, latest }: Adoption, { nodeId, spec }: Candidate): string | null {
+  if (latest?.definition?.suspendedFor?.includes(spec.index)) return 'suspended';
   return recorded?.slices.find((slice) => slice.nodeId === nodeId && isPresent(slice))?.parking ?? null;
 }
 

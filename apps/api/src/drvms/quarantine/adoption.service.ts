@@ -4,7 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
-import type { Actor } from '../../platform/access/actor.js';
+import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
@@ -14,6 +14,7 @@ import { isPresent } from '../../platform/resources/parking.js';
 import { AGENT_CALL, describeCopy } from '../pool/stored-copy.js';
 import { abandonOrphans, requireNothingUnderWay } from '../slice-changes/change-records.js';
 import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../specs/container-spec.js';
+import { rollBackAdoptedMove } from './adopted-move.js';
 import { type Candidate, planAdoption } from './adoption-plan.js';
 import { type Adoption, writeAdoption } from './adoption-writes.js';
 import { CopyVerdicts } from './copy-verdicts.js';
@@ -63,7 +64,8 @@ export class AdoptionService {
     );
     const away = plan.latest ? plan.missing.flatMap(({ node }) => (empty.has(node) ? [] : [node])) : [];
     const parked: Adoption['parked'] = [];
-    for (const slice of plan.latest ? parkedSlicesIn(plan.latest, recorded) : []) {
+    const { slices: parkedSlices, unknownGiB } = parkedSlicesIn(plan, recorded);
+    for (const slice of parkedSlices) {
       const node = await this.database.unrestricted.node.findUnique({
         where: { name: slice.nodeName },
         select: { id: true },
@@ -77,6 +79,15 @@ export class AdoptionService {
         msg`${reference} also has slices on ${away.join(', ')}, which cannot be reached`,
         {
           hint: msg`Start or enrol those agents; or go without them: \`drvs quarantine adopt ${reference} --partial\`.`,
+        },
+      );
+    }
+    if (unknownGiB > 0 && !request.partial) {
+      throw new DrvsError(
+        'StateConflict',
+        msg`${reference} also has parked or fenced slices with ${unknownGiB} GiB of disk, whose nodes are not known`,
+        {
+          hint: msg`Go without them (\`drvs quarantine adopt ${reference} --partial\`), and then resize it.`,
         },
       );
     }
@@ -104,6 +115,7 @@ export class AdoptionService {
     const drvm = (await findSpecifiedDrvm(this.database.unrestricted, drvmId))!;
     warnings.push(
       ...away.map((node) => `its slice on ${node} was left out`),
+      ...(unknownGiB > 0 ? [`slices with ${unknownGiB} GiB of disk were left out`] : []),
       ...(await this.#pushSpecs(drvm)),
     );
     return { drvmId, name, tenant: tenant.name, nodes: drvm.slices.map(({ node }) => node.name), warnings };
@@ -207,6 +219,7 @@ export class AdoptionService {
     }
     await requireFreeNumber(tx, adoption);
     const warnings = await writeAdoption(tx, this.secrets, adoption);
+    warnings.push(...(await rollBackAdoptedMove(tx, adoption, actorLabel(actor))));
     await this.audit.append(tx, actor, 'quarantine.adopt', `drvm/${name}`, tenantId, {
       drvmId,
       nodes: members.map(({ node }) => node),

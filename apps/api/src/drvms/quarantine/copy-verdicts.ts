@@ -146,7 +146,7 @@ function configurationOf(spec: ContainerSpec): unknown {
     JSON.stringify({
       ...spec,
       peers,
-      definition: { ...spec.definition, shares: undefined },
+      definition: { parked: [], ...spec.definition, shares: undefined, incoming: undefined },
       generation: 0,
       home: 0,
       homeEpoch: 0,

@@ -24,6 +24,8 @@ const ChangeDetails = z.object({
   /** Of a move: the slice that goes. */
   sourceId: z.string().optional(),
   sourceNodeId: z.string().optional(),
+  /** Of a resize with a `sourceId`, which is an adopted merge: the processes that its rollback returns to the source. */
+  pids: z.array(z.int()).optional(),
   /** Of a removal: the slice that everything goes to; by default to all that stay. */
   heirId: z.string().optional(),
   before: Terms.optional(),
@@ -192,6 +194,15 @@ export async function abandonOrphans(tx: Transaction, drvmId: string): Promise<v
     where: { drvmId, endedAt: null, operation: { state: { notIn: ['queued', 'running'] } } },
     data: { outcome: 'given-back', endedAt: new Date() },
   });
+}
+
+/** Records a change of an operation that has ended, so that `endOrphans` rolls it back. */
+export async function recordOrphan(
+  tx: Transaction,
+  change: Pick<ChangeRecord, 'drvmId' | 'operationId' | 'stage' | 'details'> & { kind: SliceChangeKind },
+): Promise<void> {
+  const details = JSON.parse(JSON.stringify(change.details));
+  await tx.sliceChange.create({ data: { ...change, fingerprint: 'adopted', details } });
 }
 
 /** @throws DrvsError OperationUnderWay */

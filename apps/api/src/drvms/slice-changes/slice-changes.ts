@@ -1,4 +1,4 @@
-import { capabilitiesOf, DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type IncomingMove, msg, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { isFenced } from '../../cluster/nodes/fenced.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -12,6 +12,7 @@ import { requireImageNode } from '../model/image-node.js';
 import { isReplicated } from '../model/protection.js';
 import { isHeard, notFenced, replaceFencedPrimary, successorOf } from '../pool/pool-failover.js';
 import {
+  guaranteedOf,
   isEvicted,
   type SliceTerms,
   type SpecifiedDrvm,
@@ -52,11 +53,15 @@ export interface SliceResize extends Partial<SliceSize> {
   before?: SliceTerms;
   /** What shrinks stays in the ledger, for whoever asked for the change to give it back or to release it. */
   keepsLedger?: boolean;
+  /** The move for which it grows. */
+  incoming?: IncomingMove;
 }
 
 export interface SliceAddition extends SliceSize {
   drvmId: string;
   nodeId: string;
+  /** The move for which it is added. */
+  incoming?: IncomingMove;
 }
 
 export interface SliceExchange extends Pick<SliceSize, 'borrowedMiB'> {
@@ -148,6 +153,11 @@ export class SliceChanges {
           requireSound(after);
           await endLoansOn(tx, nodeId);
           await writeTerms(tx, slice.id, largest(termsOf(slice), after));
+          await sliceRepository.setIncoming(
+            tx,
+            drvmId,
+            change.incoming && { id: slice.id, move: change.incoming },
+          );
           return { sliceId: slice.id, nodeId, before, after };
         }),
     });
@@ -185,6 +195,8 @@ export class SliceChanges {
             throw new DrvsError('StateConflict', msg`${drvm.name} is on ${taken.node.name} already`);
           }
           const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, change));
+          if (change.incoming)
+            await sliceRepository.setIncoming(tx, drvmId, { id: sliceId, move: change.incoming });
           const parks = taken?.parking === 'empty';
           if (parks) await sliceRepository.setParking(tx, { id: sliceId }, null);
           await replaceFencedPrimary(tx, drvmId);
@@ -264,6 +276,7 @@ export class SliceChanges {
     await this.records.end(record, 'done', moved, async (tx) => {
       await writeTerms(tx, sliceId, part);
       await writeTerms(tx, sourceId!, rest);
+      await sliceRepository.setIncoming(tx, drvmId);
       await sliceRepository.setDeparture(tx, { id: sourceId }, { retiring: false });
       await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
     });
@@ -370,6 +383,8 @@ export class SliceChanges {
           }
           const size = { ...termsOf(source), borrowedMiB };
           const sliceId = await insertSlice(tx, drvm, to, size, source.exclusive);
+          const move = { sourceIndex: source.index, sourceGuaranteed: guaranteedOf(source) };
+          await sliceRepository.setIncoming(tx, drvmId, { id: sliceId, move });
           // The DRVM resumes on its new node.
           if (source.parking === 'suspended')
             await sliceRepository.setParking(tx, { id: sliceId }, 'suspended');
@@ -429,6 +444,7 @@ export class SliceChanges {
     await this.records.end(record, 'done', result, async (tx) => {
       if (details.keepsLedger) await sliceRepository.setContainers(tx, { id: goes.id }, NO_CONTAINER);
       else await parkOrRemove(tx, goes.id, details);
+      await sliceRepository.setIncoming(tx, drvmId);
     });
     return result;
   }
@@ -489,6 +505,7 @@ export class SliceChanges {
     const { sliceId, nodeId, sourceId, before, starts } = record.details;
     const runs = await this.#stopped.runs(drvmId);
     if (kind === 'resize') {
+      if (runs && sourceId) await this.#drain.bringBack(record, options);
       if (runs && before) {
         const update = this.work.unlessDown(nodeId, options, (own) =>
           this.work.update(drvmId, sliceId, own, before.held),
@@ -501,6 +518,7 @@ export class SliceChanges {
       }
       await this.records.end(record, 'given-back', null, async (tx) => {
         if (before) await writeTerms(tx, sliceId, before);
+        await sliceRepository.setIncoming(tx, drvmId);
       });
       return;
     }

@@ -146,9 +146,9 @@ export class SliceDrain {
     await this.#noteMoved(record, { processes: 0, bytes, pauseMs, home: true });
   }
 
-  /** What a move has taken to the new slice already goes back to the old one. */
+  /** What a move has taken to the new slice already goes back to the old one. After a merge, only its `pids` do. */
   async bringBack(record: ChangeRecord, options: SliceChangeOptions): Promise<void> {
-    const { sliceId, sourceId } = record.details;
+    const { sliceId, sourceId, pids } = record.details;
     for (let round = 0; round < MAX_ROUNDS; round++) {
       // The files may have moved although the response was lost.
       await this.work.primaryStatus(record.drvmId, options);
@@ -158,7 +158,7 @@ export class SliceDrain {
       if (from === undefined || to === undefined) return;
       const source = drvm.slices.find(({ id }) => id === sourceId);
       const target = drvm.slices.find(({ id }) => id === sliceId);
-      if (source && target?.index === drvm.homeIndex)
+      if (source && !pids && target?.index === drvm.homeIndex)
         await this.work.movePrimary(drvm, source.index, `${record.id}.back`, options);
       if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
       const processes = await this.work.processes(record.drvmId, options);
@@ -167,8 +167,9 @@ export class SliceDrain {
         await delay(ROUND_PAUSE_MS, undefined, { signal: options.signal });
         continue;
       }
-      if (!processes.some(({ node }) => node === from)) return;
-      const { stuck } = await this.mover.moveAll(drvm.id, between(from, to), options);
+      const back = between(from, to, pids);
+      if (back(processes).size === 0) return;
+      const { stuck } = await this.mover.moveAll(drvm.id, back, options);
       if (stuck[0]) throw stuck[0].error;
     }
     throw new DrvsError('MigrationUnderWay', 'processes are still migrating', {

@@ -7,6 +7,7 @@ import {
   DrvsError,
   DvosKind,
   type GivenDevice,
+  type IncomingMove,
   isDiskImage,
   isWritableFolder,
   type LinuxSpec,
@@ -160,7 +161,9 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       ceiling: ceilingOf(own),
       exclusive: own.exclusive,
       deviceKeys: deviceKeysOn(drvm, own.nodeId),
-      ...parkedSlicesOf(drvm, index),
+      parked: parkedSlicesOf(drvm, index),
+      ...(own.incoming !== null && { incoming: own.incoming as IncomingMove }),
+      ...drainSuspensionOf(drvm),
       ...((drvm.isPrivate || drvm.shares.length > 0) && { shares: drvm.shares.map(recordedShareOf) }),
     },
     devices: drvm.devices
@@ -221,8 +224,8 @@ const isParked = ({ leaving, host, parking }: SpecifiedDrvm['slices'][number]): 
   parking === 'empty' && (leaving || host === null);
 
 /** These slices are missing from the peers, so an adoption would not find them. */
-function parkedSlicesOf(drvm: SpecifiedDrvm, ownIndex: number): { parked?: ParkedSlice[] } {
-  const parked = drvm.slices
+function parkedSlicesOf(drvm: SpecifiedDrvm, ownIndex: number): ParkedSlice[] {
+  return drvm.slices
     .filter(
       (slice) => slice.index !== ownIndex && (isParked(slice) || (!slice.leaving && isEvicted(drvm, slice))),
     )
@@ -233,7 +236,12 @@ function parkedSlicesOf(drvm: SpecifiedDrvm, ownIndex: number): { parked?: Parke
       ceiling: ceilingOf(slice),
       deviceKeys: deviceKeysOn(drvm, slice.nodeId),
     }));
-  return parked.length === 0 ? {} : { parked };
+}
+
+/** The spec of a resume lacks it, although the slice is unparked only afterwards. */
+function drainSuspensionOf({ wantedState, suspendedAt, slices }: SpecifiedDrvm): { suspendedFor?: number[] } {
+  const suspendedFor = slices.flatMap(({ index, parking }) => (parking === 'suspended' ? index : []));
+  return wantedState === 'stopped' && suspendedAt !== null && suspendedFor.length > 0 ? { suspendedFor } : {};
 }
 
 function drainedSlicesOf({ dvos, departures, slices, devices }: SpecifiedDrvm): Pick<LinuxSpec, 'drained'> {

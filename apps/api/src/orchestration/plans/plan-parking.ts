@@ -6,7 +6,7 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import { DrvmCommandsService } from '../../drvms/lifecycle/drvm-commands.service.js';
 import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
-import type { SliceChangeOptions } from '../../drvms/slice-changes/container-work.js';
+import { ContainerWork, type SliceChangeOptions } from '../../drvms/slice-changes/container-work.js';
 import { SliceChanges } from '../../drvms/slice-changes/slice-changes.js';
 import { findSpecifiedDrvm, specifiedDrvm, termsOf } from '../../drvms/specs/container-spec.js';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -36,6 +36,7 @@ export class PlanParking {
   constructor(
     private readonly database: Database,
     private readonly changes: SliceChanges,
+    private readonly containers: ContainerWork,
     private readonly tasks: TaskMoves,
     private readonly emptier: SliceEmptier,
     private readonly commands: DrvmCommandsService,
@@ -95,10 +96,13 @@ export class PlanParking {
       await sliceRepository.setParking(tx, { drvmId, nodeId, parking: null }, 'stopped');
       return true;
     });
-    if (isStopped) return;
-    if (parking !== 'suspend')
-      throw new DrvsError('StateConflict', msg`${drvm} was started meanwhile`, { hint: 'Plan again.' });
-    await this.#await(await this.commands.suspendForDrain(MAINTENANCE, drvmId, nodeId), options);
+    if (!isStopped) {
+      if (parking !== 'suspend')
+        throw new DrvsError('StateConflict', msg`${drvm} was started meanwhile`, { hint: 'Plan again.' });
+      await this.#await(await this.commands.suspendForDrain(MAINTENANCE, drvmId, nodeId), options);
+    }
+    // The nodes record the suspension for an adoption, before this one is switched off.
+    if (parking === 'suspend') await this.containers.announce(drvmId, options);
   }
 
   async #unpark({ drvmId, nodeId }: ParkingStep, options: SliceChangeOptions): Promise<void> {

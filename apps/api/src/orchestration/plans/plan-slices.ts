@@ -2,6 +2,7 @@ import {
   type ClusterPlanStep,
   DrvsError,
   hasNativeTasks,
+  type IncomingMove,
   msg,
   RESOURCE_CLASSES,
   type ResourceAmounts,
@@ -203,10 +204,16 @@ export class PlanSlices {
       source: step.isPart && source ? addSizes(sizeOf(source), part, -1) : null,
     };
     if (known === null) await this.#remember(options.operationId, position, aims);
+    const before = aims.target && addSizes(aims.target, part, -1);
+    const incoming = source && {
+      sourceIndex: source.index,
+      sourceGuaranteed: guaranteedOf(source),
+      ...(before && { merge: { guaranteed: before.guaranteed, ceiling: before.ceiling, pids: step.pids } }),
+    };
     await whenFree(options, (own) =>
       aims.target === null
-        ? this.changes.add({ drvmId, nodeId: toId, ...part }, own)
-        : this.#grow(step, aims.target, own),
+        ? this.changes.add({ drvmId, nodeId: toId, ...part, incoming }, own)
+        : this.#grow(step, { ...aims.target, incoming }, own),
     );
     const transfer = async (own: SliceChangeOptions): Promise<Moved> => {
       const tasks = await moveTasks?.(cancellable(own));
@@ -238,7 +245,7 @@ export class PlanSlices {
 
   async #grow(
     { drvmId, toId, to, drvm }: SliceMove,
-    aim: SliceSize,
+    aim: SliceSize & { incoming?: IncomingMove },
     options: SliceChangeOptions,
   ): Promise<void> {
     await this.changes.resize({ drvmId, nodeId: toId, ...aim }, options);
