@@ -9,6 +9,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   capabilitiesOf,
+  compareReleases,
   DrvsError,
   type JobDrainPlan,
   msg,
@@ -142,7 +143,7 @@ export class SliceEmptier {
       const withoutSaves = await this.plan({ ...slice, saves: false }, options);
       return this.#follow(slice, { ...withoutSaves, waits: plan.waits }, options);
     }
-    if (!capabilitiesOf(drvm.dvos).slurmJobs) {
+    if (!canForcePlan(drvm)) {
       const spread = (leaving: ProcessRow[], all: ProcessRow[]): Map<number, string> =>
         spreadProcesses(leaving, roomsOf(drvm, targets, all));
       return this.#move(slice, spread, options);
@@ -244,6 +245,13 @@ export class SliceEmptier {
       return message;
     }
   }
+}
+
+/** A queue of 0.5.0 ignores `isForced`, and plans only the moves that have free room. The next release can drop that check. */
+function canForcePlan({ dvos, slices, homeIndex }: SpecifiedDrvm): boolean {
+  const version = slices.find(({ index }) => index === homeIndex)?.containerVersion;
+  if (version && compareReleases(version, '0.6.0') < 0) return false;
+  return capabilitiesOf(dvos).slurmJobs === true;
 }
 
 const namesOf = (slices: Slices): string[] => slices.map(({ node }) => node.name);
