@@ -29,8 +29,15 @@ describeWith('restic')('A backup', () => {
   /** The `archive.…` calls that begin or end a transfer, and whether programs could run during each. */
   const transfers = [];
   let exportFailure: Error | undefined;
-  /** Without a quorum in it, nothing waits for replicas, which these agents never make. */
-  const statusOf = () => ({ followers: { wanted: 0, indexes: [], detail: '' } });
+  /** Every other container is an in-sync replica at once. */
+  function statusOf(drvmId) {
+    const { peers, home } = this.specs.get(drvmId);
+    const voters = peers.map(({ index }) => index);
+    const indexes = voters.filter((index) => index !== home);
+    return {
+      followers: { wanted: indexes.length, indexes, detail: '', quorum: { voters, reachable: voters } },
+    };
+  }
 
   async function ended(request) {
     const accepted = (await request).expect(202);

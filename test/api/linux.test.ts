@@ -301,7 +301,10 @@ describe('an adoption keeps the slice that is no peer', () => {
     });
     await db.$transaction(async (tx) => {
       if (!isInDump) await tx.slice.deleteMany({ where: { nodeId: first.nodeId } });
-      await tx.slice.updateMany({ where: { nodeId: second.nodeId }, data: { specGeneration: spec.generation - 1 } });
+      await tx.slice.updateMany({
+        where: { nodeId: second.nodeId },
+        data: { specGeneration: spec.generation - 1 },
+      });
     });
     await until('it is quarantined', () => db.quarantinedCopy.count({ where: { reason: 'newer' } }));
     return spec;
@@ -1110,8 +1113,6 @@ test.each(['drvms/lab/network', 'tenants/physics/site-access'])(
       };
     };
     const grant = (...outbound) => rest('PATCH', path, { outbound });
-    // An agent of the previous release.
-    failWith('NotFound', 'there is no call named node.checkOutbound');
     await grant('10.1.0.0/16', '10.2.0.0/16');
     failWith('StateConflict', 'no usable slirp4netns');
     await expect(grant('internet')).rejects.toMatchObject({

@@ -107,7 +107,7 @@ export const StatusMethods = {
           detail: z.string(),
           /** The latest one to catch up: how much of the primary's state had to be sent to it. */
           copied: z.object({ sentBytes: z.number(), usedBytes: z.number() }).nullable().default(null),
-          quorum: Quorum.optional(),
+          quorum: Quorum,
         })
         .optional(),
     }),

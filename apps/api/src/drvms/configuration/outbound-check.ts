@@ -11,8 +11,8 @@ export const addsRange = (before: readonly string[], after: readonly string[] = 
   after.some((range) => !before.includes(range));
 
 /**
- * Refuses an outbound grant that one of these nodes could not honour. A node that is away, or whose agent is too old to be
- * asked, later reports its slice as degraded.
+ * Refuses an outbound grant that one of these nodes could not honour. A node that is away later reports
+ * its slice as degraded.
  */
 export async function requireOutboundOn(
   links: AgentLinks,
@@ -24,7 +24,7 @@ export async function requireOutboundOn(
       await agent.call('node.checkOutbound', {}, { timeoutMs: CHECK_TIMEOUT_MS });
     } catch (cause) {
       const { code, message } = DrvsError.from(cause);
-      if (code === 'NodeUnreachable' || code === 'NotFound') return;
+      if (code === 'NodeUnreachable') return;
       throw new DrvsError(
         'StateConflict',
         code === 'Timeout'

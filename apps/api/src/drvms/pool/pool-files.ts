@@ -73,31 +73,16 @@ export class PoolFiles {
   /** @returns the call that converts the DRVM's files for personal accounts. @throws DrvsError when no node reaches them */
   conversionOf(drvm: DrvmRow, heir: Heir | undefined): Promise<() => Promise<unknown>> {
     const { id: drvmId, dvos, linuxNumber: number } = drvm;
-    return this.#onFirstNode(drvm, msg`Start and stop the DRVM, and try again.`, async (call, nodeName) => {
+    return this.#onFirstNode(drvm, msg`Start and stop the DRVM, and try again.`, async (call) => {
       await call('file.stat', { path: capabilitiesOf(dvos).filesRoot });
       const convert = (): Promise<unknown> =>
         call(HomeConversion.method, { number, mayRefuse: true, heir }, { timeoutMs: CONVERSION_TIMEOUT_MS });
-      return () =>
-        this.changing(drvmId, convert).catch((error: unknown) => {
-          if (DrvsError.from(error).code !== 'NotFound') throw error;
-          throw new DrvsError(
-            'StateConflict',
-            msg`${nodeName} runs a release that cannot convert it safely`,
-            {
-              hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
-              details: { reason: HomeConversion.undone },
-            },
-          );
-        });
+      return () => this.changing(drvmId, convert);
     });
   }
 
   /** Tries `work` on one node after another. @throws the last failure, or an error with `hint` if no node is up */
-  async #onFirstNode<T>(
-    drvm: DrvmRow,
-    hint: Localizable,
-    work: (call: NodeCall, nodeName: string) => Promise<T>,
-  ): Promise<T> {
+  async #onFirstNode<T>(drvm: DrvmRow, hint: Localizable, work: (call: NodeCall) => Promise<T>): Promise<T> {
     const { id: drvmId, dvos, name } = drvm;
     let failure: unknown = new DrvsError(
       'StateConflict',
@@ -109,7 +94,7 @@ export class PoolFiles {
         const agent = await this.links.reach(node.id, node.name);
         const call: NodeCall = (method, params, options) =>
           agent.call('pool.callFiles', { drvmId, dvos, method, params }, options);
-        return await work(call, node.name);
+        return await work(call);
       } catch (error) {
         failure = error;
       }

@@ -62,13 +62,11 @@ export class ExtentHandover {
   ): Promise<void> {
     const deadline = new Deadline(options.withinMs);
     for (let stuck = 0; ; await delay(POLL_MS, undefined, { signal: options.signal })) {
-      const { extents, links, index, home, storage } = await this.work.primaryStatus(drvmId, options);
+      const { extents, links } = await this.work.primaryStatus(drvmId, options);
       const drvm = await this.work.drvm(drvmId);
       const slice = drvm.slices.find(({ id }) => id === sliceId);
       const own = extents?.slices.find((each) => each.index === slice?.index);
-      // A primary of an earlier release has no extents.
-      const isServing = extents !== undefined || (home.index === index && storage?.isPrimary === undefined);
-      if (!slice || (isServing && own === undefined)) return;
+      if (!slice || (extents && own === undefined)) return;
       const isUp = !links.some((link) => link.index === slice.index && link.state === 'down');
       if (extents && own && isDone(drvm, slice, own, extents, isUp)) return;
       stuck = extents?.isMoving ? 0 : stuck + 1;

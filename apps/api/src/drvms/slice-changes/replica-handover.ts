@@ -70,8 +70,6 @@ export class ReplicaHandover {
       const drvm = await this.work.drvm(drvmId);
       if (!isReplicated(drvm)) return null;
       const status = await this.work.primaryStatus(drvmId, options);
-      // A container of the previous release knows no retirement: it makes the next replica once the slice has left.
-      if (status.followers && !status.followers.quorum) return null;
       const left = remainderOf(drvm, status);
       if (!left.isCopying) stuck++;
       const isDone = left.hasQuorum && left.replicas >= left.wanted;
