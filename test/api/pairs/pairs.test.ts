@@ -117,6 +117,10 @@ async function restoreDatabase(warnings = []) {
   for (const { drvmId } of run.quarantined)
     expect((await post(`quarantine/${drvmId}/adopt`, {})).warnings).toEqual(warnings);
   await post('recovery/confirm', { keepCredentials: true });
+  await site.unparking(
+    'the rollback of an adopted move',
+    async () => (await site.db.sliceChange.count({ where: { endedAt: null } })) === 0,
+  );
 }
 
 /** `before` runs before the DRVM enters its state. */

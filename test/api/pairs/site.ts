@@ -107,9 +107,7 @@ export class Site {
   }
 
   idle() {
-    const check = async () =>
-      (await this.db.operation.count({ where: UNFINISHED })) === 0 &&
-      (await this.db.sliceChange.count({ where: { endedAt: null } })) === 0;
+    const check = async () => (await this.db.operation.count({ where: UNFINISHED })) === 0;
     return until('the end of all operations', check, WAIT_MS);
   }
 

@@ -12,7 +12,9 @@ import {
   compareReleases,
   DrvsError,
   type JobDrainPlan,
+  msg,
   type ProcessRow,
+  textFields,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
