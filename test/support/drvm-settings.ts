@@ -35,7 +35,7 @@ export const NOT_SETTINGS = {
   Slice:
     list(`id drvmId tenantId nodeId pool index heldCpuMilli heldMemoryMiB heldDiskGiB heldNetworkMbps heldSince isReleased
     chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB chargedDiskGiB chargedHeldDiskGiB
-    specGeneration termsGeneration appliedGeneration leaving parking isHome isInStep
+    specGeneration termsGeneration appliedGeneration leaving parking incoming isHome isInStep
     retiring host port certificate containerState containerDetail containerDetailText containerVersion isStorageLost reportedAt isolation usedCpuMilli
     usedMemoryMiB processes failingCheckpoints activeJobs waitingJobs idleSince loans loanMemoryMiB`),
   NewDrvm: list('candidate whenFull dryRun'),

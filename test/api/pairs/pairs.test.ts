@@ -256,6 +256,7 @@ const ONCE_FAILED = [
   ['suspended', 'a restore of an earlier database'],
   ['moving', 'a restore of an earlier database'],
   ['merging', 'a restore of an earlier database'],
+  ['merging', 'a resize'],
   ['lent', 'a restore of the database of that moment'],
 ];
 const others = ALL.filter((pair) => !ONCE_FAILED.some((each) => String(each) === String(pair)));

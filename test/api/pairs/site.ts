@@ -200,10 +200,13 @@ export class Site {
       case 'process.migrate': {
         const job = this.jobs.find(({ job }) => job === params.pid);
         const from = job.node;
+        requireReachable(this.agents.get(params.to));
         job.node = params.to;
         return { pid: params.pid, from, to: params.to, bytes: MIB, pauseMs: 1, totalMs: 1, rounds: 1 };
       }
       case 'home.move': {
+        const { nodeName } = agent.specs.get(id).peers.find(({ index }) => index === params.to);
+        requireReachable(this.agents.get(nodeName));
         const homeEpoch = agent.specs.get(id).homeEpoch + 1;
         return { home: params.to, homeEpoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 1 };
       }
@@ -247,6 +250,10 @@ export class Site {
         throw new DrvsError('NotFound', `no ${method} here`);
     }
   }
+}
+
+function requireReachable(target: AgentPeer) {
+  if (!target.isConnected) throw new DrvsError('MigrationFailed', 'the target does not respond');
 }
 
 async function client(name, ...args) {

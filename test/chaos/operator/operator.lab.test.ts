@@ -63,7 +63,7 @@ async function roundsOf(pass) {
       shuffled(FAULTS),
       fc.array(details, { minLength: Object.keys(chosen).length }),
     ),
-    { seed: SEED * 1000 + pass, numRuns: 1, unbiased: true },
+    { seed: SEED * 1000 + pass, numRuns: 1, plugins: [fc.unbiased()] },
   );
   return actions.map((action, index) => ({
     ...rounds[index],

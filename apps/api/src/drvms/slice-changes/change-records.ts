@@ -3,6 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma, type SliceChange } from '../../gen/client.js';
+import { operationRepository } from '../../operations/operation.repository.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
@@ -101,6 +102,21 @@ export class ChangeRecords {
         cause: error,
       });
     }
+  }
+
+  /**
+   * Reserves a DRVM for a step that moves resources between two of its slices in several changes. Between those the
+   * DRVM has the resources twice, so nobody else may compute with its size. The step's output holds the reservation.
+   * @throws DrvsError OperationUnderWay
+   */
+  async reserveForExchange(drvmId: string, operationId: string, position: number): Promise<void> {
+    await this.database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      await requireNothingUnderWay(tx, drvmId, operationId);
+      await operationRepository.updateStep(tx, operationId, position, {
+        output: { exchangedDrvmId: drvmId },
+      });
+    });
   }
 
   async open(operationId: string): Promise<ChangeRecord[]> {
@@ -222,14 +238,21 @@ export async function requireNothingUnderWay(
   const change = await tx.sliceChange.findFirst({
     where: { drvmId, endedAt: null, ...(besides === null ? {} : { operationId: { not: besides } }) },
   });
-  const id = operation?.id ?? change?.operationId;
+  const exchange = await tx.operationStep.findFirst({
+    where: {
+      state: 'running',
+      output: { path: ['exchangedDrvmId'], equals: drvmId },
+      operation: { state: 'running', ...(besides === null ? {} : { id: { not: besides } }) },
+    },
+  });
+  const id = operation?.id ?? change?.operationId ?? exchange?.operationId;
   if (id === undefined) return;
   throw new DrvsError(
     'OperationUnderWay',
     msg`${operation?.kind ?? 'a change'} of this DRVM is in progress`,
     {
       hint: msg`Wait for it (\`drvs op show ${id}\`), or cancel it (\`drvs op cancel ${id}\`).`,
-      details: { operation: id, kind: operation?.kind ?? change?.kind },
+      details: { operation: id, kind: operation?.kind ?? change?.kind ?? 'move' },
     },
   );
 }

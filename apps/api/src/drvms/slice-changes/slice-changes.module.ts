@@ -26,6 +26,6 @@ import { SliceChanges } from './slice-changes.js';
       useFactory: (work: ContainerWork, links: AgentLinks) => new Mover(work, links),
     },
   ],
-  exports: [ContainerWork, Mover, RoomClaims, SliceChanges, SliceEmptier],
+  exports: [ChangeRecords, ContainerWork, Mover, RoomClaims, SliceChanges, SliceEmptier],
 })
 export class SliceChangesModule {}

@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { between, Mover } from '../../drvms/drain/mover.js';
 import { RoomClaims } from '../../drvms/drain/room-claims.js';
 import { addMoves, type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/drain/slice-move.js';
+import { ChangeRecords } from '../../drvms/slice-changes/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/slice-changes/container-work.js';
 import { SliceChanges } from '../../drvms/slice-changes/slice-changes.js';
 import { addSizes, type SliceSize, sizeFrom } from '../../drvms/slice-changes/slice-terms.js';
@@ -74,6 +75,7 @@ export class PlanSlices {
     private readonly settings: SettingsService,
     private readonly tasks: TaskMoves,
     private readonly claims: RoomClaims,
+    private readonly records: ChangeRecords,
   ) {}
 
   /** What is held of CPU is not a plan's to change while lending is on, which gives it again after the change. */
@@ -192,6 +194,8 @@ export class PlanSlices {
     moveTasks?: (options: SliceChangeOptions) => Promise<Moved>,
   ): Promise<Moved> {
     const { drvmId, fromId, toId } = step;
+    if (known === null)
+      await whenFree(options, () => this.records.reserveForExchange(drvmId, options.operationId, position));
     const row = await this.#drvm(drvmId);
     if (!row) throw new DrvsError('NotFound', msg`${step.drvm} was deleted meanwhile`);
     const target = row.slices.find((slice) => slice.nodeId === toId);
@@ -203,7 +207,7 @@ export class PlanSlices {
       target: target ? addSizes(sizeOf(target), part, 1) : null,
       source: step.isPart && source ? addSizes(sizeOf(source), part, -1) : null,
     };
-    if (known === null) await this.#remember(options.operationId, position, aims);
+    if (known === null) await this.#remember(drvmId, options.operationId, position, aims);
     const before = aims.target && addSizes(aims.target, part, -1);
     const incoming = source && {
       sourceIndex: source.index,
@@ -296,8 +300,8 @@ export class PlanSlices {
     return { target: target && ordered(target), source: source && ordered(source) };
   }
 
-  async #remember(operationId: string, position: number, aims: Aims): Promise<void> {
-    const output = JSON.parse(JSON.stringify({ aims }));
+  async #remember(drvmId: string, operationId: string, position: number, aims: Aims): Promise<void> {
+    const output = JSON.parse(JSON.stringify({ aims, exchangedDrvmId: drvmId }));
     await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 

@@ -182,7 +182,9 @@ class Comparison {
     for (const bound of ['maximum', 'maxLength'] as const) {
       if ((now[bound] ?? Infinity) < (old[bound] ?? Infinity)) this.broken.push(`${at} has a lower ${bound}`);
     }
-    if (now.pattern !== undefined && now.pattern !== old.pattern) {
+    // zod prints this format as a pattern too, and spells that differently from release to release.
+    const isStillUuid = old.format === 'uuid' && now.format === 'uuid';
+    if (now.pattern !== undefined && now.pattern !== old.pattern && !isStillUuid) {
       this.broken.push(`${at} wants another pattern: ${now.pattern}`);
     }
   }
