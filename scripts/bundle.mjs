@@ -35,6 +35,8 @@ export const apps = {
   'apps/cli': {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },
     libraries: ['client', 'contracts', 'drvmm-core', 'input', 'policy'],
+    // An older Node.js must parse it, or its user sees a syntax error and not the refusal of node-version.ts.
+    syntax: 'node18',
   },
   'libs/webassembly/bench': {
     programs: { main: 'libs/webassembly/bench/support/container-code.ts' },
@@ -99,7 +101,7 @@ export async function bundle(app) {
   const { rolldown } = await import('rolldown');
   const target = join(root, app, 'dist');
   const draft = join(root, app, 'dist.part');
-  const { programs } = apps[app];
+  const { programs, syntax } = apps[app];
   await rm(draft, { recursive: true, force: true });
   // One by one: of programs built together one may import what it needs from another, and so run that one, too.
   for (const [name, source] of Object.entries(programs)) {
@@ -109,6 +111,7 @@ export async function bundle(app) {
       input: { [name]: source },
       platform: 'node',
       external,
+      ...(syntax && { transform: { target: syntax } }),
       plugins: [placed(target), requiredBuiltins],
       // A schema that nobody asks is not made.
       treeshake: { manualPureFunctions: ['z'] },
