@@ -332,7 +332,8 @@ describe('GraphQL refuses before validation', () => {
     ['depth', '{...A} fragment A on Query{...A}'],
     ['tokens', `{me${'@a'.repeat(5_000)}{id}}`],
     ['length', `{me{id}}${' '.repeat(100_000)}`],
-    ['not GraphQL text', JSON.stringify(parse('{me{id}}'))],
+    // A syntax tree in JSON would escape the limit of tokens.
+    ['Syntax Error', JSON.stringify(parse('{me{id}}'))],
   ])('by its limit of %s (%#)', async (limit, query) => {
     expect((await graphql(query)).errors).toMatchObject([{ message: expect.stringContaining(limit) }]);
   });

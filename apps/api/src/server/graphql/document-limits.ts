@@ -1,5 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
-import { type DocumentNode, type FieldNode, Kind, Location, type SelectionSetNode, visit } from 'graphql';
+import { type DocumentNode, type FieldNode, Kind, type SelectionSetNode, visit } from 'graphql';
 import { requireValidInput } from '../../platform/http/valid-input.js';
 import { requireBelow } from './query-limits.js';
 
@@ -35,10 +34,6 @@ export function requireShortSource(source: string): void {
 
 /** Takes a document that may be invalid in any way. @throws DrvsError InvalidInput */
 export function requireCheapToValidate(document: DocumentNode): void {
-  // Mercurius reads what does not parse as a syntax tree in JSON, which escapes the token limit.
-  if (!(document?.loc instanceof Location)) {
-    throw new DrvsError('InvalidInput', 'the query is not GraphQL text', { hint: 'Send its source text.' });
-  }
   const { definitions } = document;
   requireBelow('number of definitions', definitions.length, MAX_DEFINITIONS);
   const fragments = new Map(
