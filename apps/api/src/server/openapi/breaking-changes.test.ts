@@ -107,6 +107,13 @@ test('shapes without a constant are distinguished by their properties', () => {
 });
 
 describe('a request', () => {
+  test('may not narrow the pattern of a UUID', () => {
+    const withPattern = (pattern) => taking(object({ id: { type: 'string', format: 'uuid', pattern } }));
+    expect(breakingChanges(withPattern('-[1-8]'), withPattern('-4'))).toEqual([
+      'POST /nodes/{node} body.id wants another pattern: -4',
+    ]);
+  });
+
   test('may take more; it may not want more, nor take less', () => {
     const old = taking(object({ name: text, mode: { type: 'string', enum: ['a', 'b'] } }, ['name']));
     expect(

@@ -8,6 +8,10 @@
 
 import type { JsonSchema as Schema } from '../../platform/openapi/examples.js';
 
+/** Before 4.7, zod's pattern for a UUID had the largest one in lower case only. */
+const asOfZod46 = (pattern: unknown): string =>
+  String(pattern).replace('[fF]{8}-[fF]{4}-[fF]{4}-[fF]{4}-[fF]{12}', 'ffffffff-ffff-ffff-ffff-ffffffffffff');
+
 interface Parameter {
   name: string;
   in: string;
@@ -182,9 +186,7 @@ class Comparison {
     for (const bound of ['maximum', 'maxLength'] as const) {
       if ((now[bound] ?? Infinity) < (old[bound] ?? Infinity)) this.broken.push(`${at} has a lower ${bound}`);
     }
-    // zod prints this format as a pattern too, and spells that differently from release to release.
-    const isStillUuid = old.format === 'uuid' && now.format === 'uuid';
-    if (now.pattern !== undefined && now.pattern !== old.pattern && !isStillUuid) {
+    if (now.pattern !== undefined && asOfZod46(now.pattern) !== asOfZod46(old.pattern)) {
       this.broken.push(`${at} wants another pattern: ${now.pattern}`);
     }
   }
