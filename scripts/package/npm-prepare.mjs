@@ -2,7 +2,7 @@
 // `npm ci` or `npm install`, which must not start a build. It may run before any package is installed.
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stage } from './runtime.mjs';
 
@@ -22,10 +22,7 @@ function run(command, ...args) {
   const own = /^npm_config_(global|location|dry_run|json|allow_scripts)$/;
   const { status } = spawnSync(command, args, {
     cwd: root,
-    env: {
-      ...Object.fromEntries(Object.entries(env).filter(([name]) => !own.test(name))),
-      PATH: `${join(root, 'node_modules/.bin')}${delimiter}${env.PATH}`,
-    },
+    env: Object.fromEntries(Object.entries(env).filter(([name]) => !own.test(name))),
     stdio: ['ignore', 2, 2],
   });
   return status === 0;

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeView } from '@drvs/contracts';
 import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
-import { downloadVariables } from '@drvs/drvmm-core/host';
+import { downloadVariables, TRANSFER_GC_FLAGS } from '@drvs/drvmm-core/host';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { HttpConnections } from '../api/http-request.js';
 import { backupPrograms } from './backup-programs.js';
@@ -141,14 +141,6 @@ function postgresPart(settings: StackSettings, database: { folder: string; port:
   };
 }
 
-/**
- * Otherwise Node.js 26 marks the whole heap after every 64 MiB of new buffers, which costs more than the backup or the copy
- * that they carry. Later versions may not know the flag. The packages set it too.
- */
-const API_FLAGS = process.versions.node.startsWith('26.')
-  ? ['--external-memory-accounted-in-global-limit']
-  : [];
-
 /** `down` ends the containers without telling the API, so its database records them as running. */
 const stoppedNodes = ({ stack, folder, env }: StackSettings): string[] =>
   stack.nodes
@@ -169,7 +161,7 @@ function apiPart(settings: StackSettings): Part {
           : settings.env.DATABASE_URL;
       return {
         command: process.execPath,
-        args: [...API_FLAGS, programs(root).api],
+        args: [...TRANSFER_GC_FLAGS, programs(root).api],
         env: environment(settings, {
           DATABASE_URL: url,
           REDIS_URL: settings.env.REDIS_URL || undefined,

@@ -1,10 +1,16 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Otherwise Node.js 26 marks the whole heap after every 64 MiB of new buffers. Later versions may not know the flag. */
+/**
+ * Otherwise Node.js 26 marks the whole heap after every 64 MiB of new buffers, which costs more than the backup or the copy
+ * that they carry. Later versions may not know the flag. The packages set it too.
+ */
+export const TRANSFER_GC_FLAGS: readonly string[] = process.versions.node.startsWith('26.')
+  ? ['--external-memory-accounted-in-global-limit']
+  : [];
+
 export function tuneGcForTransfers(): void {
-  if (process.versions.node.startsWith('26.'))
-    setFlagsFromString('--external-memory-accounted-in-global-limit');
+  for (const flag of TRANSFER_GC_FLAGS) setFlagsFromString(flag);
 }
 
 /**

@@ -63,7 +63,7 @@ export class OwnerBrakes {
     for (const { pid, owner, inode, bytes } of foreignFiles) {
       const brake = this.#brakes.get(owner);
       if (brake === undefined || brake.pids.has(pid)) continue;
-      const firstBytes = brake.sizes.getOrInsertComputed(`${pid} ${inode}`, () => bytes);
+      const firstBytes = brake.sizes.getOrInsert(`${pid} ${inode}`, bytes);
       if (bytes - firstBytes <= FOREIGN_BYTES) continue;
       brake.pids.add(pid);
       // That task explains the growth, so the owner's other processes stay running.

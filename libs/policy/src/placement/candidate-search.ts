@@ -625,9 +625,7 @@ function left(free: number, share: number, capacity: number): number {
 
 function numbered(names: readonly string[]): Int32Array {
   const numbers = new Map<string, number>();
-  return Int32Array.from(names, (name) => {
-    return numbers.getOrInsertComputed(name, () => numbers.size);
-  });
+  return Int32Array.from(names, (name) => numbers.getOrInsert(name, numbers.size));
 }
 
 const rounded = (score: number): number => Math.round(score * 10_000) / 10_000;

@@ -105,7 +105,7 @@ export class Ledger {
       const record = nodes[node];
       write(this.capacity, node, capacityOf(record));
       this.isOpen[node] = record.state === 'up' && !record.isCordoned ? 1 : 0;
-      const domain = domains.getOrInsertComputed(record.domain, () => domains.size);
+      const domain = domains.getOrInsert(record.domain, domains.size);
       this.#domain[node] = domain;
     }
     this.#domainCount = domains.size;
@@ -179,7 +179,7 @@ export class Ledger {
       this.processesIn[slice].push(process);
       if (replicaGroup === null) continue;
       const key = `${drvm}/${replicaGroup}`;
-      const group = groups.getOrInsertComputed(key, () => groups.size);
+      const group = groups.getOrInsert(key, groups.size);
       apart[group] = drvms[drvm].replicasApart === 'domain' ? 1 : 0;
       this.#group[process] = group;
     }

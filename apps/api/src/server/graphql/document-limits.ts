@@ -52,7 +52,7 @@ export function requireCheapToValidate(document: DocumentNode): void {
       }
       const isField = selection.kind === Kind.FIELD;
       const name = isField ? (selection.alias ?? selection.name).value : '...';
-      const merged = parent.children.getOrInsertComputed(name, () => newMerged());
+      const merged = parent.children.getOrInsertComputed(name, newMerged);
       merged.weight = Math.max(merged.weight, isField ? weightOf(selection) : 1);
       comparisons += merged.count++ * merged.weight * passes;
       requireBelow('cost of repeated fields', comparisons, MAX_COMPARISONS);
