@@ -1,6 +1,7 @@
 import { type DynamicModule, Module } from '@nestjs/common';
 import { BackupsModule } from './backups/api/backups.module.js';
 import { ExpiryModule } from './backups/expiry/expiry.module.js';
+import { NodeObjects } from './cluster/nodes/node-objects.js';
 import { NodesModule } from './cluster/nodes/nodes.module.js';
 import { CoursesModule } from './courses/courses.module.js';
 import { AgentsModule } from './drvms/agent-channel/agents.module.js';
@@ -10,10 +11,13 @@ import { DevicesModule } from './drvms/devices/devices.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
 import { GuestsModule } from './drvms/guests/guests.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
+import { DrvmObjects } from './drvms/lifecycle/drvm-objects.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
 import { PeopleModule } from './drvms/people/people.module.js';
 import { ProcessesModule } from './drvms/processes/processes.module.js';
+import { QuarantineModule } from './drvms/quarantine/quarantine.module.js';
 import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
+import { RunsModule } from './drvms/runs/runs.module.js';
 import { SharingModule } from './drvms/sharing/sharing.module.js';
 import { TemplatesModule } from './drvms/templates/templates.module.js';
 import { EnvironmentsModule } from './environments/environments.module.js';
@@ -38,6 +42,8 @@ import { JobLoansModule } from './jobs/loans/job-loans.module.js';
 import { ProjectsModule } from './jobs/projects/projects.module.js';
 import { JobQueueModule } from './jobs/queue/job-queue.module.js';
 import { AlertsModule } from './monitoring/alerts/alerts.module.js';
+import { ClusterHistory } from './monitoring/cluster-map/cluster-history.service.js';
+import { ClusterMaps } from './monitoring/cluster-map/cluster-map.service.js';
 import { DiagnosisModule } from './monitoring/diagnosis/diagnosis.module.js';
 import { EnergyModule } from './monitoring/energy/energy.module.js';
 import { EventStreamModule } from './monitoring/event-stream/event-stream.module.js';
@@ -68,6 +74,7 @@ import { RetentionModule } from './platform/retention/retention.module.js';
 import { SettingsModule } from './platform/settings/settings.module.js';
 import { TlsModule } from './platform/tls/tls.module.js';
 import { GraphqlModule } from './server/graphql/graphql.module.js';
+import { RESOLVERS } from './server/graphql/resolvers.js';
 
 @Module({})
 export class AppModule {
@@ -141,8 +148,12 @@ export class AppModule {
         WebhooksModule,
         AlertsModule,
         MailModule,
+        RunsModule,
+        QuarantineModule,
         GraphqlModule,
       ],
+      // The resolvers call the services that these modules export.
+      providers: [NodeObjects, DrvmObjects, ClusterMaps, ClusterHistory, ...RESOLVERS],
     };
   }
 }

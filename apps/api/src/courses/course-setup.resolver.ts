@@ -4,10 +4,10 @@ import { Software } from '../environments/environment-requests.js';
 import { SoftwareInput } from '../environments/environments.resolver.js';
 import { Operation, operationObject } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
+import { OptionalArg, ParsedArg } from '../platform/graphql/arguments.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
 import { objectType } from '../platform/graphql/derived-types.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
-import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { CourseEnvironmentService } from './course-environment.service.js';
 import { CourseQuotasService } from './course-quotas.service.js';
 import { CourseQuota } from './course-requests.js';
@@ -31,9 +31,9 @@ export class CourseSetupResolver {
   async buildCourseEnvironment(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => SoftwareInput }) input: object,
+    @ParsedArg('input', SoftwareInput) input: Software,
   ): Promise<Operation> {
-    return operationObject(await this.environments.build(actor, course, Software.parse(withoutNulls(input))));
+    return operationObject(await this.environments.build(actor, course, input));
   }
 
   @Query(() => [Quota], {
@@ -49,12 +49,8 @@ export class CourseSetupResolver {
   setCourseQuota(
     @Changer() actor: Actor,
     @Args('user') user: string,
-    @Args('drvms', { type: () => Int, nullable: true }) drvms?: number | null,
+    @OptionalArg('drvms', Int) drvms?: number,
   ): Promise<CourseQuotaView[]> {
-    return this.quotas.set(
-      actor,
-      user,
-      typeof drvms === 'number' ? CourseQuota.parse({ drvms }).drvms : null,
-    );
+    return this.quotas.set(actor, user, drvms === undefined ? null : CourseQuota.parse({ drvms }).drvms);
   }
 }

@@ -8,6 +8,7 @@ import {
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../identity/auth/graphql-session.js';
 import type { Actor } from '../platform/access/actor.js';
+import { ParsedArg, withoutNullFields } from '../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -18,7 +19,6 @@ import {
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../platform/graphql/derived-types.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
-import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { portalUrlOf } from '../platform/http/base-path.js';
 import {
   CourseEnd,
@@ -82,10 +82,10 @@ export class CoursesResolver {
   })
   createCourse(
     @Changer() actor: Actor,
-    @Args('input', { type: () => NewCourseInput }) input: object,
+    @ParsedArg('input', NewCourseInput) input: NewCourse,
     @Context() { session }: GraphqlContext,
   ): Promise<CourseImportView> {
-    return this.enrolment.create(actor, NewCourse.parse(withoutNulls(input)), portalUrlOf(session.request));
+    return this.enrolment.create(actor, input, portalUrlOf(session.request));
   }
 
   @Mutation(() => CourseImport, {
@@ -94,48 +94,38 @@ export class CoursesResolver {
   syncCourse(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => CourseSyncInput }) input: object,
+    @ParsedArg('input', CourseSyncInput) input: CourseSync,
     @Context() { session }: GraphqlContext,
   ): Promise<CourseImportView> {
-    return this.enrolment.sync(
-      actor,
-      course,
-      CourseSync.parse(withoutNulls(input)),
-      portalUrlOf(session.request),
-    );
+    return this.enrolment.sync(actor, course, input, portalUrlOf(session.request));
   }
 
   @Mutation(() => CourseInvitations, { description: 'New links for people who have not accepted one' })
   inviteCourse(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => CourseInvitationInput }) input: object,
+    @ParsedArg('input', CourseInvitationInput) input: CourseInvitation,
     @Context() { session }: GraphqlContext,
   ): Promise<CourseInvitationsView> {
-    return this.courses.invite(
-      actor,
-      course,
-      CourseInvitation.parse(withoutNulls(input)),
-      portalUrlOf(session.request),
-    );
+    return this.courses.invite(actor, course, input, portalUrlOf(session.request));
   }
 
   @Mutation(() => Course)
   extendCourse(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => CourseExtensionInput }) input: object,
+    @ParsedArg('input', CourseExtensionInput) input: CourseExtension,
   ): Promise<CourseView> {
-    return this.courses.extend(actor, course, CourseExtension.parse(withoutNulls(input)), null);
+    return this.courses.extend(actor, course, input, null);
   }
 
   @Mutation(() => Course, { description: 'Its DRVMs are stopped, and deleted after the keep period' })
   endCourse(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => CourseEndInput }) input: object,
+    @ParsedArg('input', CourseEndInput) input: CourseEnd,
   ): Promise<CourseView> {
-    return this.courses.end(actor, course, CourseEnd.parse(withoutNulls(input)), null);
+    return this.courses.end(actor, course, input, null);
   }
 
   @Mutation(() => Boolean, { description: 'Only when it has no DRVMs left' })
@@ -162,13 +152,10 @@ export class CoursesResolver {
   handOutToCourse(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => CourseHandOutInput }) input: { files: object[] },
+    @Args('input', { type: () => CourseHandOutInput }) input: object,
   ): Promise<HandOutView> {
     return this.handOuts.create(actor, course, async () => {
-      const { files, ...rest } = NewHandOut.parse({
-        ...withoutNulls(input),
-        files: input.files.map(withoutNulls),
-      });
+      const { files, ...rest } = NewHandOut.parse(withoutNullFields(input));
       return { ...rest, files: decoded(files) };
     });
   }

@@ -1,4 +1,5 @@
 // Its types name the collection that a submission contains.
+import { ParsedArg, withoutNullFields } from '../platform/graphql/arguments.js';
 import './courses.resolver.js';
 import { AssignmentView, CourseStaffView, FeedbackView, ReceiptView, SubmissionView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
@@ -6,7 +7,6 @@ import type { Actor } from '../platform/access/actor.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../platform/graphql/derived-types.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
-import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { AssignmentsService } from './assignments.service.js';
 import { CoursePeopleService } from './course-people.service.js';
 import { AssignmentExtension, decoded, Feedback, NewAssignment, StaffChoice } from './course-requests.js';
@@ -42,12 +42,10 @@ export class TeachingResolver {
     @IdArg('course') course: string,
     @IdArg('assignment') name: string,
     @Args('user', { description: "A user's name, or the folder of a person or team" }) user: string,
-    @Args('input', { type: () => FeedbackInput }) input: { files?: object[] | null },
+    @Args('input', { type: () => FeedbackInput }) input: object,
   ): Promise<FeedbackView> {
     return this.feedback.give(actor, course, name, user, async () => {
-      const { comment, files } = Feedback.parse(
-        withoutNulls({ ...input, files: input.files?.map(withoutNulls) }),
-      );
+      const { comment, files } = Feedback.parse(withoutNullFields(input));
       return { comment, files: decoded(files) };
     });
   }
@@ -95,9 +93,9 @@ export class TeachingResolver {
   createAssignment(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
-    @Args('input', { type: () => AssignmentInput }) input: object,
+    @ParsedArg('input', AssignmentInput) input: NewAssignment,
   ): Promise<AssignmentView> {
-    return this.service.create(actor, course, NewAssignment.parse(input));
+    return this.service.create(actor, course, input);
   }
 
   @Mutation(() => Assignment)
@@ -105,9 +103,9 @@ export class TeachingResolver {
     @Changer() actor: Actor,
     @IdArg('course') course: string,
     @IdArg('assignment') name: string,
-    @Args('input', { type: () => ExtensionInput }) input: object,
+    @ParsedArg('input', ExtensionInput) input: AssignmentExtension,
   ): Promise<AssignmentView> {
-    return this.service.extend(actor, course, name, AssignmentExtension.parse(withoutNulls(input)));
+    return this.service.extend(actor, course, name, input);
   }
 
   @Mutation(() => Boolean, { description: 'With its copies' })

@@ -2,6 +2,7 @@ import { EnvironmentPlanView, EnvironmentView } from '@drvs/contracts';
 import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
+import { OptionalArg, ParsedArg } from '../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -12,7 +13,6 @@ import {
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../platform/graphql/derived-types.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
-import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { BuildEnvironment, EnvironmentChoice, Software } from './environment-requests.js';
 import { EnvironmentsService } from './environments.service.js';
 
@@ -52,9 +52,9 @@ export class EnvironmentsResolver {
   })
   planEnvironment(
     @Changer() actor: Actor,
-    @Args('input', { type: () => SoftwareInput }) input: object,
+    @ParsedArg('input', SoftwareInput) input: Software,
   ): Promise<EnvironmentPlanView> {
-    return this.service.plan(actor, Software.parse(withoutNulls(input)));
+    return this.service.plan(actor, input);
   }
 
   @Mutation(() => Operation, {
@@ -62,9 +62,9 @@ export class EnvironmentsResolver {
   })
   async buildEnvironment(
     @Changer() actor: Actor,
-    @Args('input', { type: () => BuildEnvironmentInput }) input: object,
+    @ParsedArg('input', BuildEnvironmentInput) input: BuildEnvironment,
   ): Promise<Operation> {
-    return operationObject(await this.service.build(actor, BuildEnvironment.parse(withoutNulls(input))));
+    return operationObject(await this.service.build(actor, input));
   }
 
   @Mutation(() => Operation, {
@@ -89,7 +89,7 @@ export class EnvironmentsResolver {
   async setDrvmEnvironment(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('environment', { type: () => String, nullable: true }) environment?: string | null,
+    @OptionalArg('environment', String) environment?: string,
   ): Promise<boolean> {
     await this.service.assign(
       actor,

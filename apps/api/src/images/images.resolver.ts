@@ -2,6 +2,7 @@ import { ImageView } from '@drvs/contracts';
 import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
+import { ParsedArg } from '../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -12,7 +13,6 @@ import {
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../platform/graphql/derived-types.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
-import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { BuildImage, CaptureImage, PullImage } from './image-requests.js';
 import { ImagesService } from './images.service.js';
 
@@ -56,25 +56,25 @@ export class ImagesResolver {
   @Mutation(() => Operation)
   async captureImage(
     @Changer() actor: Actor,
-    @Args('input', { type: () => CaptureImageInput }) input: object,
+    @ParsedArg('input', CaptureImageInput) input: CaptureImage,
   ): Promise<Operation> {
-    return operationObject(await this.service.capture(actor, CaptureImage.parse(withoutNulls(input))));
+    return operationObject(await this.service.capture(actor, input));
   }
 
   @Mutation(() => Operation)
   async pullImage(
     @Changer() actor: Actor,
-    @Args('input', { type: () => PullImageInput }) input: object,
+    @ParsedArg('input', PullImageInput) input: PullImage,
   ): Promise<Operation> {
-    return operationObject(await this.service.pull(actor, PullImage.parse(withoutNulls(input))));
+    return operationObject(await this.service.pull(actor, input));
   }
 
   @Mutation(() => Operation)
   async buildImage(
     @Changer() actor: Actor,
-    @Args('input', { type: () => BuildImageInput }) input: object,
+    @ParsedArg('input', BuildImageInput) input: BuildImage,
   ): Promise<Operation> {
-    return operationObject(await this.service.build(actor, BuildImage.parse(withoutNulls(input))));
+    return operationObject(await this.service.build(actor, input));
   }
 
   @Mutation(() => Operation)

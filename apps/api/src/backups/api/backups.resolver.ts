@@ -1,6 +1,7 @@
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { type Connection, connection } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -58,7 +59,7 @@ export class BackupsResolver {
   async restoreBackup(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('input', { type: () => RestoreBackupInput, nullable: true }) input?: RestoreBackupInput,
+    @OptionalArg('input', RestoreBackupInput) input?: RestoreBackupInput,
   ): Promise<Operation> {
     return operationObject(
       await this.service.restore(actor, id, RestoreRequest.parse(withoutNulls(input ?? {}))),
@@ -102,7 +103,7 @@ export class BackupsResolver {
   createSnapshot(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('name', { type: () => String, nullable: true }) name?: string,
+    @OptionalArg('name', String) name?: string,
   ): Promise<Snapshot> {
     return this.snapshotService.create(actor, drvm, NewSnapshot.parse(withoutNulls({ name })));
   }

@@ -1,6 +1,7 @@
 import { EnrolmentTokenView } from '@drvs/contracts';
-import { Args, Int, Mutation, Resolver } from '@nestjs/graphql';
+import { Int, Mutation, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
@@ -15,7 +16,7 @@ export class EnrolmentTokensResolver {
   @Mutation(() => EnrolmentToken)
   createEnrolmentToken(
     @Changer() actor: Actor,
-    @Args('expiresIn', { type: () => Int, nullable: true, description: 'Seconds' }) expiresIn?: number,
+    @OptionalArg('expiresIn', Int, 'Seconds') expiresIn?: number,
   ): Promise<EnrolmentTokenView> {
     return this.nodes.createEnrolmentToken(actor, EnrolmentRequest.parse(withoutNulls({ expiresIn })));
   }

@@ -2,9 +2,9 @@ import { NodeCheckItem, NodeInventoryView, NodeRulesView, TopologyView } from '@
 import { Args, Field, Float, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { InventoryService } from './inventory.service.js';
 import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
@@ -70,10 +70,10 @@ export class InventoryResolver {
     @Changer() actor: Actor,
     @Args('node') node: string,
     @Args('classes', { type: () => [InventoryInput] }) classes: InventoryInput[],
-    @Args('generation', generationArgument) generation: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<NodeInventory> {
     const change = Object.fromEntries(classes.map(({ class: name, ...rest }) => [name, withoutNulls(rest)]));
-    return this.inventory.set(actor, node, InventoryChange.parse(change), generation ?? null);
+    return this.inventory.set(actor, node, InventoryChange.parse(change), generation);
   }
 
   @Mutation(() => NodeRules)
@@ -82,10 +82,10 @@ export class InventoryResolver {
     @Args('node') node: string,
     @Args('add', words) add: string[],
     @Args('remove', words) remove: string[],
-    @Args('generation', generationArgument) generation: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<NodeRules> {
     const change = TraitChange.parse({ add, remove });
-    return rulesObject(await this.inventory.setTraits(actor, node, change, generation ?? null));
+    return rulesObject(await this.inventory.setTraits(actor, node, change, generation));
   }
 
   @Mutation(() => NodeRules)
@@ -94,10 +94,10 @@ export class InventoryResolver {
     @Args('node') node: string,
     @Args('add', words) add: string[],
     @Args('remove', words) remove: string[],
-    @Args('generation', generationArgument) generation: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<NodeRules> {
     const change = TaintChange.parse({ add, remove });
-    return rulesObject(await this.inventory.setTaints(actor, node, change, generation ?? null));
+    return rulesObject(await this.inventory.setTaints(actor, node, change, generation));
   }
 
   @Mutation(() => NodeRules)
@@ -114,18 +114,18 @@ export class InventoryResolver {
   async acceptNode(
     @Changer() actor: Actor,
     @Args('node') node: string,
-    @Args('generation', generationArgument) generation: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<NodeRules> {
-    return rulesObject(await this.inventory.accept(actor, node, generation ?? null));
+    return rulesObject(await this.inventory.accept(actor, node, generation));
   }
 
   @Mutation(() => NodeRules)
   async checkNode(
     @Changer() actor: Actor,
     @Args('node') node: string,
-    @Args('generation', generationArgument) generation: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<NodeRules> {
-    return rulesObject(await this.inventory.recheck(actor, node, generation ?? null));
+    return rulesObject(await this.inventory.recheck(actor, node, generation));
   }
 }
 

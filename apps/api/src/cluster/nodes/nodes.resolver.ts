@@ -1,5 +1,6 @@
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, OptionalArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -7,7 +8,6 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { NeighboursService } from './neighbours.service.js';
 import { NodeObjects } from './node-objects.js';
@@ -42,12 +42,12 @@ export class NodesResolver {
     @Changer() actor: Actor,
     @IdArg('node') node: string,
     @Args('labels', { type: () => [LabelInput] }) labels: LabelInput[],
-    @Args('generation', generationArgument) generation?: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<Node | null> {
     const change = NodeChange.parse({
       labels: Object.fromEntries(labels.map(({ key, value }) => [key, value ?? null])),
     });
-    await this.service.change(actor, node, change, generation ?? null);
+    await this.service.change(actor, node, change, generation);
     return this.reads.node(actor, node);
   }
 
@@ -58,10 +58,10 @@ export class NodesResolver {
     @Changer() actor: Actor,
     @IdArg('node') node: string,
     @Args('force', { type: () => Boolean, defaultValue: false }) force: boolean,
-    @Args('confirm', { type: () => String, nullable: true }) confirm?: string | null,
-    @Args('generation', generationArgument) generation?: number | null,
+    @OptionalArg('confirm', String) confirm: string | undefined,
+    @GenerationArg() generation: number | null,
   ): Promise<string> {
-    await this.service.remove(actor, node, generation ?? null, { force, confirm: confirm ?? null });
+    await this.service.remove(actor, node, generation, { force, confirm: confirm ?? null });
     return node;
   }
 }

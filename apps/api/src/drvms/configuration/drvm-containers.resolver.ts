@@ -1,9 +1,9 @@
 import { DrvmLimitsView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { DrvmKeys, RotatedKeys } from './drvm-keys.service.js';
 import { DrvmLimits, DrvmLimitsChange } from './drvm-limits.service.js';
@@ -41,9 +41,9 @@ export class DrvmContainersResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('limits', { type: () => DrvmLimitsInput }) limits: DrvmLimitsInput,
-    @Args('generation', generationArgument) generation?: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<DrvmLimitsView> {
-    return this.limits.change(actor, drvm, DrvmLimitsChange.parse({ ...limits }), generation ?? null);
+    return this.limits.change(actor, drvm, DrvmLimitsChange.parse({ ...limits }), generation);
   }
 
   @Mutation(() => RotatedKeysObject, {

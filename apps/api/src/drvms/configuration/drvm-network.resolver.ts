@@ -1,6 +1,7 @@
 import { DrvmNetworkView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, withoutNullFields } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -10,9 +11,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
 const DrvmNetworkObject = objectType('DrvmNetwork', DrvmNetworkView, {
@@ -54,19 +53,8 @@ export class DrvmNetworkResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('network', { type: () => DrvmNetworkInput }) network: DrvmNetworkInput,
-    @Args('generation', generationArgument) generation?: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<DrvmNetworkView> {
-    return this.network.change(
-      actor,
-      drvm,
-      DrvmNetworkChange.parse(
-        withoutNulls({
-          ...network,
-          publish: network.publish?.map(withoutNulls),
-          open: network.open?.map(withoutNulls),
-        }),
-      ),
-      generation ?? null,
-    );
+    return this.network.change(actor, drvm, DrvmNetworkChange.parse(withoutNullFields(network)), generation);
   }
 }

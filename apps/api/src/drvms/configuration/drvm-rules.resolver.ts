@@ -1,11 +1,10 @@
 import { DrvmRulesView } from '@drvs/contracts';
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmRulesChange } from './drvm-rules.js';
 import { DrvmRules } from './drvm-rules.service.js';
 
@@ -15,7 +14,6 @@ const DrvmRulesInput = inputType(
   'DrvmRulesInput',
   DrvmRulesChange.describe('Each list that is given replaces the current one'),
 );
-type DrvmRulesInput = InstanceType<typeof DrvmRulesInput>;
 
 @Resolver()
 export class DrvmRulesResolver {
@@ -33,9 +31,9 @@ export class DrvmRulesResolver {
   setDrvmRules(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('rules', { type: () => DrvmRulesInput }) rules: DrvmRulesInput,
-    @Args('generation', generationArgument) generation?: number | null,
+    @ParsedArg('rules', DrvmRulesInput) rules: DrvmRulesChange,
+    @GenerationArg() generation: number | null,
   ): Promise<DrvmRulesView> {
-    return this.rules.change(actor, drvm, DrvmRulesChange.parse(withoutNulls(rules)), generation ?? null);
+    return this.rules.change(actor, drvm, rules, generation);
   }
 }

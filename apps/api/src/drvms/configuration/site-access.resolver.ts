@@ -1,6 +1,7 @@
 import { SiteAccessView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -10,7 +11,6 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { SiteAccessChange, SiteAccessService } from './site-access.service.js';
@@ -50,13 +50,13 @@ export class SiteAccessResolver {
     @Changer() actor: Actor,
     @IdArg('tenant') tenant: string,
     @Args('access', { type: () => SiteAccessInput }) { proxy, ...lists }: SiteAccessInput,
-    @Args('generation', generationArgument) generation?: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<SiteAccessView> {
     return this.access.change(
       actor,
       tenant,
       SiteAccessChange.parse({ ...withoutNulls(lists), proxy }),
-      generation ?? null,
+      generation,
     );
   }
 }

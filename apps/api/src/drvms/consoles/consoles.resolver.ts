@@ -1,6 +1,7 @@
 import { ConsoleRow, ConsoleTicket as ConsoleTicketView, OpenConsole } from '@drvs/contracts';
-import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { IntArg, OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -26,22 +27,17 @@ export class ConsolesResolver {
   openConsole(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('command', { type: () => [String], nullable: true }) command: string[] | null,
-    @Args('login', { type: () => Boolean, nullable: true, description: OpenConsole.shape.login.description })
-    login: boolean | null,
+    @OptionalArg('command', [String]) command: string[] | undefined,
+    @OptionalArg('login', Boolean, OpenConsole.shape.login.description) login: boolean | undefined,
   ): Promise<ConsoleRow> {
-    return this.service.open(
-      actor,
-      drvm,
-      OpenConsole.parse({ command: command ?? [], login: login ?? undefined }),
-    );
+    return this.service.open(actor, drvm, OpenConsole.parse({ command: command ?? [], login: login }));
   }
 
   @Mutation(() => ConsoleTicket)
   consoleTicket(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('console', { type: () => Int }) console: number,
+    @IntArg('console') console: number,
   ): Promise<ConsoleTicketView> {
     return this.service.ticket(actor, drvm, console);
   }
@@ -50,7 +46,7 @@ export class ConsolesResolver {
   async closeConsole(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('console', { type: () => Int }) console: number,
+    @IntArg('console') console: number,
   ): Promise<boolean> {
     await this.service.close(actor, drvm, console);
     return true;

@@ -1,10 +1,10 @@
 import { DeviceMoveView, DeviceView } from '@drvs/contracts';
-import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { DeviceChange } from '../../cluster/nodes/inventory-request.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, IntArg, OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DevicesService } from './devices.service.js';
@@ -20,9 +20,9 @@ export class DevicesResolver {
   @Query(() => [ProvidedDevice], { name: 'devices' })
   deviceList(
     @Reader() actor: Actor,
-    @Args('node', { type: () => String, nullable: true }) node?: string,
-    @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
-    @Args('type', { type: () => String, nullable: true }) type?: string,
+    @OptionalArg('node', String) node?: string,
+    @OptionalArg('drvm', ID) drvm?: string,
+    @OptionalArg('type', String) type?: string,
   ): Promise<DeviceView[]> {
     return this.devices.list(actor, withoutNulls({ node, drvm, type }));
   }
@@ -31,10 +31,10 @@ export class DevicesResolver {
   setDevice(
     @Changer() actor: Actor,
     @Args('device', { type: () => ID, description: 'Its id, or NODE/KEY' }) device: string,
-    @Args('reserved', { type: () => Int, description: '1 takes it out of service' }) reserved: number,
-    @Args('generation', generationArgument) generation: number | null,
+    @IntArg('reserved', '1 takes it out of service') reserved: number,
+    @GenerationArg() generation: number | null,
   ): Promise<DeviceView> {
-    return this.devices.change(actor, device, DeviceChange.parse({ reserved }), generation ?? null);
+    return this.devices.change(actor, device, DeviceChange.parse({ reserved }), generation);
   }
 
   @Mutation(() => ProvidedDevice)

@@ -1,6 +1,7 @@
 import { GuestAction, GuestRow, GuestSettings, GuestSettingsChange } from '@drvs/contracts';
 import { Args, ArgsType, Field, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -49,12 +50,7 @@ export class GuestsResolver {
       description: 'restart, or reset, which deletes all its files and snapshots',
     })
     action: string,
-    @Args('force', {
-      type: () => Boolean,
-      nullable: true,
-      description: 'Cut the power instead of shutting the guest down',
-    })
-    force?: boolean | null,
+    @OptionalArg('force', Boolean, 'Cut the power instead of shutting the guest down') force?: boolean,
   ): Promise<GuestRow> {
     return this.service.control(actor, drvm, guest, GuestAction.parse(action), force === true);
   }

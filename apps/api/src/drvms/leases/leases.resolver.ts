@@ -1,12 +1,11 @@
 import { LeaseView } from '@drvs/contracts';
-import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, IntArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { orNull } from '../../platform/graphql/or-null.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
 import { LeaseInput } from '../placement/placement.types.js';
 import { LeasesService } from './leases.service.js';
@@ -26,29 +25,29 @@ export class LeasesResolver {
   setLease(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('lease', { type: () => LeaseInput }) lease: LeaseInput,
-    @Args('generation', generationArgument) generation?: number | null,
+    @ParsedArg('lease', LeaseInput) lease: LeaseTerms,
+    @GenerationArg() generation: number | null,
   ): Promise<LeaseView> {
-    return this.leases.set(actor, drvm, LeaseTerms.parse(withoutNulls(lease)), generation ?? null);
+    return this.leases.set(actor, drvm, lease, generation);
   }
 
   @Mutation(() => Lease)
   extendLease(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('bySeconds', { type: () => Int }) bySeconds: number,
-    @Args('generation', generationArgument) generation?: number | null,
+    @IntArg('bySeconds') bySeconds: number,
+    @GenerationArg() generation: number | null,
   ): Promise<LeaseView> {
-    return this.leases.extend(actor, drvm, LeaseExtension.parse({ bySeconds }), generation ?? null);
+    return this.leases.extend(actor, drvm, LeaseExtension.parse({ bySeconds }), generation);
   }
 
   @Mutation(() => Boolean, { description: 'The DRVM then does not expire' })
   async removeLease(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('generation', generationArgument) generation?: number | null,
+    @GenerationArg() generation: number | null,
   ): Promise<boolean> {
-    await this.leases.remove(actor, drvm, generation ?? null);
+    await this.leases.remove(actor, drvm, generation);
     return true;
   }
 }

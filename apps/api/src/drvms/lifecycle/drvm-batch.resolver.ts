@@ -13,6 +13,7 @@ import {
 import { OperationsService } from '../../operations/operations.service.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { requestParts } from '../placement/create-drvm-input.js';
@@ -56,8 +57,7 @@ export class DrvmBatchResolver {
   async createDrvms(
     @Changer() actor: Actor,
     @Args('drvms', { type: () => [BatchDrvmInput] }) drvms: BatchDrvmInput[],
-    @Args('tenant', { type: () => String, nullable: true, description: "Default: the caller's tenant" })
-    tenant?: string,
+    @OptionalArg('tenant', String, "Default: the caller's tenant") tenant?: string,
   ): Promise<CreatedDrvm[]> {
     const request = NewDrvms.parse(withoutNulls({ tenant, drvms: drvms.map(requestParts) }));
     const made = await this.creation.createMany(actor, request);

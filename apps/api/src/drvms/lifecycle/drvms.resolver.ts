@@ -14,13 +14,13 @@ import {
 import { OperationsService } from '../../operations/operations.service.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { type Connection, connection, pageQuery } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { MAX_PAGE } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
 import { DrvmCommandsService } from './drvm-commands.service.js';
@@ -57,7 +57,7 @@ export class DrvmsResolver {
   @Query(() => Drvm, { nullable: true })
   async drvm(
     @Reader() actor: Actor,
-    @Args('id', { type: () => ID, nullable: true }) id?: string,
+    @OptionalArg('id', ID) id?: string,
     @Args('name', { nullable: true }) name?: string,
   ): Promise<Drvm | null> {
     const reference = id ?? name;
@@ -94,27 +94,14 @@ export class DrvmsResolver {
   async startDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('fresh', { type: () => Boolean, nullable: true, description: 'Start empty if its storage is lost' })
-    fresh?: boolean,
-    @Args('acceptStale', {
-      type: () => Boolean,
-      nullable: true,
-      description: 'Start from an outdated copy if its storage is lost',
-    })
-    acceptStale?: boolean,
-    @Args('discardPrograms', {
-      type: () => Boolean,
-      nullable: true,
-      description: 'Give up the saved programs of a suspended DRVM',
-    })
-    discardPrograms?: boolean,
+    @OptionalArg('fresh', Boolean, 'Start empty if its storage is lost') fresh = false,
+    @OptionalArg('acceptStale', Boolean, 'Start from an outdated copy if its storage is lost')
+    acceptStale = false,
+    @OptionalArg('discardPrograms', Boolean, 'Give up the saved programs of a suspended DRVM')
+    discardPrograms = false,
   ): Promise<Operation> {
     return operationObject(
-      await this.commands.start(actor, id, null, {
-        fresh: fresh === true,
-        acceptStale: acceptStale === true,
-        discardPrograms: discardPrograms === true,
-      }),
+      await this.commands.start(actor, id, null, { fresh, acceptStale, discardPrograms }),
     );
   }
 
@@ -122,14 +109,9 @@ export class DrvmsResolver {
   async stopDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('force', {
-      type: () => Boolean,
-      nullable: true,
-      description: 'For vm: cut the power of its guests',
-    })
-    force?: boolean | null,
+    @OptionalArg('force', Boolean, 'For vm: cut the power of its guests') force?: boolean,
   ): Promise<Operation> {
-    return operationObject(await this.commands.stop(actor, id, null, { force: force === true }));
+    return operationObject(await this.commands.stop(actor, id, null, { force }));
   }
 
   @Mutation(() => Operation, { description: 'Saves its programs, stops it, and releases its CPU and memory' })
@@ -141,15 +123,9 @@ export class DrvmsResolver {
   async resumeDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('without', {
-      type: () => [Int],
-      nullable: true,
-      description: 'Of a linux DRVM: the pids of tasks to end instead',
-    })
-    without?: number[] | null,
+    @OptionalArg('without', [Int], 'Of a linux DRVM: the pids of tasks to end instead') without?: number[],
   ): Promise<Operation> {
-    const request = new ZodPipe(ResumeDrvm).transform({ without: without ?? undefined });
-    return operationObject(await this.commands.resume(actor, id, null, request));
+    return operationObject(await this.commands.resume(actor, id, null, ResumeDrvm.parse({ without })));
   }
 
   @Mutation(() => Operation)

@@ -2,11 +2,11 @@ import { AccountAction, AccountDiskLimit, AccountView, DiskPolicy, QueuePolicy }
 import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg, withoutNullFields } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { BASE_ARGUMENT } from '../../platform/graphql/merge-edits.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { AccountsService } from './accounts.service.js';
 import { DiskPolicyService } from './disk-policy.service.js';
 import { JobPolicyService } from './job-policy.service.js';
@@ -93,10 +93,14 @@ export class PeopleResolver {
   setJobPolicy(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('policy', { type: () => JobPolicyInput }) policy: object,
+    @ParsedArg('policy', JobPolicyInput) policy: QueuePolicy,
     @Args('base', { type: () => JobPolicyInput, ...BASE_ARGUMENT }) base?: object | null,
   ): Promise<QueuePolicy> {
-    const parse = (input: object): QueuePolicy => QueuePolicy.parse(structuredClone(withoutNulls(input)));
-    return this.policy.replace(actor, drvm, parse(policy), base ? parse(base) : undefined);
+    return this.policy.replace(
+      actor,
+      drvm,
+      policy,
+      base ? QueuePolicy.parse(withoutNullFields(base)) : undefined,
+    );
   }
 }

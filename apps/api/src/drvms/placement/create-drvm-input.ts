@@ -1,4 +1,4 @@
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { withoutNullFields } from '../../platform/graphql/arguments.js';
 import { NewDrvm } from './drvm-request.js';
 import type { CreateDrvmInput } from './placement.types.js';
 
@@ -9,12 +9,6 @@ export function newDrvm(input: CreateDrvmInput): NewDrvm {
 
 /** Without what was left out, also inside, and with the nodes as REST takes them. */
 export function requestParts(input: object): Record<string, unknown> {
-  const { nodeCount, nodeNames, ceiling, lease, devices, ...rest } = input as Partial<CreateDrvmInput>;
-  return withoutNulls({
-    ...rest,
-    nodes: nodeNames ?? nodeCount,
-    ceiling: ceiling && withoutNulls(ceiling),
-    lease: lease && withoutNulls(lease),
-    devices: devices?.map(withoutNulls),
-  });
+  const { nodeCount, nodeNames, ...rest } = input as Partial<CreateDrvmInput>;
+  return withoutNullFields({ ...rest, nodes: nodeNames ?? nodeCount }) as Record<string, unknown>;
 }

@@ -18,6 +18,7 @@ import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import { live } from '../../identity/auth/graphql-subscription.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { IntArg, OptionalArg } from '../../platform/graphql/arguments.js';
 import { changes } from '../../platform/graphql/changes.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { foundPage, orElse } from '../../platform/graphql/found-page.js';
@@ -84,7 +85,7 @@ export class ProcessesResolver {
   output(
     @Reader() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('pid', { type: () => Int }) pid: number,
+    @IntArg('pid') pid: number,
     @Args('offset', { type: () => Float, nullable: true, defaultValue: 0 }) offset: number,
   ): Promise<Output> {
     return textOf(this.service, actor, drvm, pid, offset);
@@ -123,7 +124,7 @@ export class ProcessesResolver {
   async killProcess(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('pid', { type: () => Int }) pid: number,
+    @IntArg('pid') pid: number,
     @Args('signal', { type: () => String, nullable: true, defaultValue: 'SIGTERM' }) signal: string,
   ): Promise<boolean> {
     await this.service.kill(actor, drvm, pid, signal ?? 'SIGTERM');
@@ -134,16 +135,11 @@ export class ProcessesResolver {
   async migrateProcess(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('pid', { type: () => Int }) pid: number,
+    @IntArg('pid') pid: number,
     @Args('to') to: string,
-    @Args('mode', {
-      type: () => String,
-      nullable: true,
-      description: 'pre-copy (the default), post-copy or stop-and-copy',
-    })
-    mode?: string | null,
+    @OptionalArg('mode', String, 'pre-copy (the default), post-copy or stop-and-copy') mode?: string,
   ): Promise<Operation> {
-    const how = MigrationMode.optional().parse(mode ?? undefined);
+    const how = MigrationMode.optional().parse(mode);
     return operationObject(await this.service.migrate(actor, drvm, pid, to, how));
   }
 
@@ -185,7 +181,7 @@ export class ProcessesResolver {
   outputLive(
     @Context() context: GraphqlContext,
     @IdArg('drvm') drvm: string,
-    @Args('pid', { type: () => Int }) pid: number,
+    @IntArg('pid') pid: number,
     @Args('offset', { type: () => Float, nullable: true, defaultValue: 0 }) offset: number,
   ): AsyncIterableIterator<OutputChunk> {
     return live(context, (actor, signal) =>

@@ -1,8 +1,9 @@
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { RUN_TAIL_BYTES, RunView } from '@drvs/contracts';
-import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { IntArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -32,11 +33,7 @@ export class RunsResolver {
   }
 
   @Query(() => Run)
-  run(
-    @Reader() actor: Actor,
-    @IdArg('drvm') drvm: string,
-    @Args('run', { type: () => Int }) run: number,
-  ): Promise<RunView> {
+  run(@Reader() actor: Actor, @IdArg('drvm') drvm: string, @IntArg('run') run: number): Promise<RunView> {
     return this.service.show(actor, drvm, run);
   }
 
@@ -46,7 +43,7 @@ export class RunsResolver {
   async runOutput(
     @Reader() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('run', { type: () => Int }) run: number,
+    @IntArg('run') run: number,
   ): Promise<string> {
     return text(Readable.from((await this.service.output(actor, drvm, run, RUN_TAIL_BYTES)).pieces));
   }
@@ -55,7 +52,7 @@ export class RunsResolver {
   async deleteRunOutput(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('run', { type: () => Int }) run: number,
+    @IntArg('run') run: number,
   ): Promise<boolean> {
     await this.service.deleteOutput(actor, drvm, run);
     return true;

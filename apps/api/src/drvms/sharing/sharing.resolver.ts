@@ -1,6 +1,7 @@
 import { HomeView, SelfServiceView, SharingView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -69,7 +70,7 @@ export class SharingResolver {
   setSelfService(
     @Changer() actor: Actor,
     @IdArg('tenant') tenant: string,
-    @Args('quota', { type: () => PersonalQuotaInput, nullable: true }) quota?: object | null,
+    @OptionalArg('quota', PersonalQuotaInput) quota?: object,
     @Args('base', { type: () => PersonalQuotaInput, ...BASE_ARGUMENT }) base?: object | null,
   ): Promise<SelfServiceView> {
     return this.members.set(

@@ -3,8 +3,10 @@ import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } fro
 import { z } from 'zod';
 import { operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { parseJson } from '../../platform/http/valid-input.js';
 import { DrvmCreationService } from '../lifecycle/drvm-creation.service.js';
@@ -64,8 +66,8 @@ export class TemplatesResolver {
     @Changer() actor: Actor,
     @Args('name') name: string,
     @Args('body', { description: 'JSON, as REST takes it' }) body: string,
-    @Args('tenant', { type: () => ID, nullable: true }) tenant?: string,
-    @Args('description', { type: () => String, nullable: true }) description?: string,
+    @OptionalArg('tenant', ID) tenant?: string,
+    @OptionalArg('description', String) description?: string,
   ): Promise<Template> {
     const template = NewTemplate.parse(
       withoutNulls({ name, tenant, description, body: parseJson(body, 'body') }),
@@ -76,18 +78,13 @@ export class TemplatesResolver {
   @Mutation(() => Template)
   async changeTemplate(
     @Changer() actor: Actor,
-    @Args('template', { type: () => ID }) template: string,
-    @Args('body', {
-      type: () => String,
-      nullable: true,
-      description: 'JSON of the fields to change; null removes one',
-    })
-    body?: string | null,
-    @Args('description', { type: () => String, nullable: true }) description?: string | null,
-    @Args('generation', { type: () => Int, nullable: true }) generation?: number | null,
+    @IdArg('template') template: string,
+    @OptionalArg('body', String, 'JSON of the fields to change; null removes one') body?: string,
+    @OptionalArg('description', String) description?: string,
+    @OptionalArg('generation', Int) generation?: number,
   ): Promise<Template> {
     const change = TemplateChange.parse({
-      description: description ?? undefined,
+      description: description,
       body: typeof body === 'string' ? parseJson(body, 'body') : undefined,
     });
     return templateObject(await this.templates.change(actor, template, change, generation ?? null));
@@ -106,8 +103,8 @@ export class TemplatesResolver {
     @Changer() actor: Actor,
     @Args('template') template: string,
     @Args('name') name: string,
-    @Args('owner', { type: () => String, nullable: true }) owner?: string,
-    @Args('tenant', { type: () => String, nullable: true }) tenant?: string,
+    @OptionalArg('owner', String) owner?: string,
+    @OptionalArg('tenant', String) tenant?: string,
   ): Promise<DrvmOperation> {
     const over = withoutNulls({ name, owner, tenant });
     const { drvm, operation, warnings } =
@@ -141,17 +138,12 @@ export class TemplatesResolver {
     @Args('template') template: string,
     @Args('file', { description: 'In base64' }) file: string,
     @Args('dryRun', { type: () => Boolean, defaultValue: false }) dryRun: boolean,
-    @Args('timeZone', {
-      type: () => String,
-      nullable: true,
-      description: "Of the dates in the file. Default: the API's",
-    })
-    timeZone?: string | null,
+    @OptionalArg('timeZone', String, "Of the dates in the file. Default: the API's") timeZone?: string,
   ): Promise<ImportResult> {
     const { rows, ...notices } = await this.templates.import(
       actor,
       template,
-      Import.parse({ file, dryRun, timeZone: timeZone ?? undefined }),
+      Import.parse({ file, dryRun, timeZone: timeZone }),
     );
     return { rows: rows.map(rowObject), ...notices };
   }

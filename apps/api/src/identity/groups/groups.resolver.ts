@@ -1,6 +1,7 @@
 import { GroupView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -11,7 +12,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { GroupChange, GroupsService, NewGroup } from './groups.service.js';
 
 const Group = objectType('Group', GroupView);
@@ -36,18 +36,18 @@ export class GroupsResolver {
   @Mutation(() => Group)
   createGroup(
     @Changer() actor: Actor,
-    @Args('input', { type: () => NewGroupInput }) input: object,
+    @ParsedArg('input', NewGroupInput) input: NewGroup,
   ): Promise<GroupView> {
-    return this.groups.create(actor, NewGroup.parse(withoutNulls(input)));
+    return this.groups.create(actor, input);
   }
 
   @Mutation(() => Group)
   changeGroup(
     @Changer() actor: Actor,
     @IdArg('group') group: string,
-    @Args('input', { type: () => GroupChangeInput }) input: object,
+    @ParsedArg('input', GroupChangeInput) input: GroupChange,
   ): Promise<GroupView> {
-    return this.groups.change(actor, group, GroupChange.parse(withoutNulls(input)), null);
+    return this.groups.change(actor, group, input, null);
   }
 
   @Mutation(() => Boolean, { description: 'Its shares are withdrawn' })

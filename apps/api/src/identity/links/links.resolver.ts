@@ -1,6 +1,7 @@
 import { AccountLinkView, NewAccountLinkView } from '@drvs/contracts';
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
@@ -11,7 +12,6 @@ import { LinksService, LinkToken, LinkUse, NewLink, ResetRequest } from './links
 const AccountLink = objectType('AccountLink', AccountLinkView);
 const NewAccountLink = objectType('NewAccountLink', NewAccountLinkView);
 const AccountLinkInput = inputType('AccountLinkInput', NewLink);
-type AccountLinkInput = InstanceType<typeof AccountLinkInput>;
 
 @Resolver()
 export class LinksResolver {
@@ -23,10 +23,10 @@ export class LinksResolver {
   createAccountLink(
     @Changer() actor: Actor,
     @Args('user') user: string,
-    @Args('input', { type: () => AccountLinkInput }) input: AccountLinkInput,
+    @ParsedArg('input', AccountLinkInput) input: NewLink,
     @Context() { session }: GraphqlContext,
   ): Promise<NewAccountLinkView> {
-    return this.links.create(actor, user, NewLink.parse(withoutNulls(input)), portalUrlOf(session.request));
+    return this.links.create(actor, user, input, portalUrlOf(session.request));
   }
 
   @Query(() => Boolean, { description: 'Whether users can request a reset by mail; needs no authentication' })
@@ -37,7 +37,7 @@ export class LinksResolver {
   @Mutation(() => Boolean, { description: 'True whether or not the account exists; needs no authentication' })
   async requestPasswordReset(
     @Args('name') name: string,
-    @Args('language', { type: () => String, nullable: true }) language?: string | null,
+    @OptionalArg('language', String) language?: string,
   ): Promise<boolean> {
     await this.links.requestReset(ResetRequest.parse(withoutNulls({ name, language })));
     return true;

@@ -1,6 +1,7 @@
 import { QuotaRequestView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg, withoutNullFields } from '../../platform/graphql/arguments.js';
 import { type Connection, connection, connectionOf } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
@@ -39,27 +40,19 @@ export class QuotaRequestsResolver {
     @Changer() actor: Actor,
     @Args('more', { type: () => QuotaInput, description: 'The requested increase' }) more: QuotaInput,
     @Args('reason') reason: string,
-    @Args('tenant', { type: () => String, nullable: true, description: "Default: the caller's tenant" })
-    tenant?: string,
+    @OptionalArg('tenant', String, "Default: the caller's tenant") tenant?: string,
   ): Promise<QuotaRequestView> {
-    const request = { more: withoutNulls(more), reason, ...withoutNulls({ tenant }) };
-    return this.requests.ask(actor, NewQuotaRequest.parse(request));
+    return this.requests.ask(actor, NewQuotaRequest.parse(withoutNullFields({ more, reason, tenant })));
   }
 
   @Mutation(() => QuotaRequest)
   approveQuotaRequest(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('granted', {
-      type: () => QuotaInput,
-      nullable: true,
-      description: 'Default: the whole request',
-    })
-    granted?: QuotaInput,
-    @Args('answer', { type: () => String, nullable: true }) answer?: string,
+    @OptionalArg('granted', QuotaInput, 'Default: the whole request') granted?: QuotaInput,
+    @OptionalArg('answer', String) answer?: string,
   ): Promise<QuotaRequestView> {
-    const given = granted ? { granted: withoutNulls(granted) } : {};
-    return this.requests.approve(actor, id, QuotaApproval.parse({ ...given, ...withoutNulls({ answer }) }));
+    return this.requests.approve(actor, id, QuotaApproval.parse(withoutNullFields({ granted, answer })));
   }
 
   @Mutation(() => QuotaRequest)

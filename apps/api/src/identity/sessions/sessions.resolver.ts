@@ -3,6 +3,7 @@ import { Args, Context, ID, Int, Mutation, Query, Resolver } from '@nestjs/graph
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import type { GraphqlContext } from '../auth/graphql-session.js';
 import { SessionsService } from './sessions.service.js';
 
@@ -25,7 +26,7 @@ export class SessionsResolver {
   async endSession(
     @Changer() actor: Actor,
     @Args('user') user: string,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
   ): Promise<string> {
     await this.sessions.end(actor, user, id);
     return id;

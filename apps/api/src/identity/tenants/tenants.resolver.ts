@@ -1,5 +1,6 @@
 import { Args, Float, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, OptionalArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -7,7 +8,6 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
@@ -26,7 +26,7 @@ export class TenantsResolver {
   createTenant(
     @Changer() actor: Actor,
     @Args('name') name: string,
-    @Args('quota', { type: () => QuotaInput, nullable: true }) quota?: QuotaInput,
+    @OptionalArg('quota', QuotaInput) quota?: QuotaInput,
   ): Promise<Tenant> {
     return this.tenants.create(actor, NewTenant.parse({ name, quota: withoutNulls(quota ?? {}) }));
   }
@@ -63,13 +63,13 @@ export class TenantsResolver {
   setTenant(
     @Changer() actor: Actor,
     @IdArg('tenant') tenant: string,
-    @Args('weight', { type: () => Float, nullable: true }) weight?: number,
-    @Args('devices', { type: () => [DeviceLimitInput], nullable: true }) devices?: DeviceLimitInput[],
-    @Args('generation', generationArgument) generation?: number | null,
-    @Args('allowedDvos', { type: () => [String], nullable: true }) allowedDvos?: string[],
+    @OptionalArg('weight', Float) weight: number | undefined,
+    @OptionalArg('devices', [DeviceLimitInput]) devices: DeviceLimitInput[] | undefined,
+    @GenerationArg() generation: number | null,
+    @OptionalArg('allowedDvos', [String]) allowedDvos?: string[],
   ): Promise<Tenant> {
     const limits = devices && Object.fromEntries(devices.map(({ type, quota }) => [type, quota ?? null]));
     const change = TenantChange.parse(withoutNulls({ weight, devices: limits, allowedDvos }));
-    return this.tenants.change(actor, tenant, change, generation ?? null);
+    return this.tenants.change(actor, tenant, change, generation);
   }
 }

@@ -2,6 +2,7 @@ import { ErrorTextsView, RestrictionView, RosterRowView, RosterView, UserView } 
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -20,7 +21,6 @@ import { UsersService } from './users.service.js';
 const User = objectType('User', UserView);
 
 const CreateUserInput = inputType('CreateUserInput', NewUser);
-type CreateUserInput = InstanceType<typeof CreateUserInput>;
 
 const UserConnection = connectionOf(User);
 
@@ -36,12 +36,10 @@ const Roster = objectType('Roster', RosterView.extend({ rows: z.array(RosterRow)
 type Roster = InstanceType<typeof Roster>;
 
 const RosterInput = inputType('RosterInput', RosterImport);
-type RosterInput = InstanceType<typeof RosterInput>;
 
 const Restriction = objectType('Restriction', RestrictionView);
 
 const RestrictionInput = inputType('RestrictionInput', RestrictionRequest);
-type RestrictionInput = InstanceType<typeof RestrictionInput>;
 
 @Resolver()
 export class UsersResolver {
@@ -64,17 +62,17 @@ export class UsersResolver {
   @Mutation(() => User)
   createUser(
     @Changer() actor: Actor,
-    @Args('input', { type: () => CreateUserInput }) input: CreateUserInput,
+    @ParsedArg('input', CreateUserInput) input: NewUser,
   ): Promise<UserView> {
-    return this.users.create(actor, NewUser.parse(withoutNulls(input)));
+    return this.users.create(actor, input);
   }
 
   @Mutation(() => Roster, { description: 'Creates the users of a roster who do not exist yet' })
   async importUsers(
     @Changer() actor: Actor,
-    @Args('input', { type: () => RosterInput }) input: RosterInput,
+    @ParsedArg('input', RosterInput) input: RosterImport,
   ): Promise<Roster> {
-    const { rows, ...notices } = await this.rosters.import(actor, RosterImport.parse(withoutNulls(input)));
+    const { rows, ...notices } = await this.rosters.import(actor, input);
     return {
       rows: rows.map(({ error, ...row }) => ({
         ...row,
@@ -110,9 +108,9 @@ export class UsersResolver {
   @Mutation(() => Restriction, { description: 'Restricts the accounts that courses created unrestricted' })
   restrictCourseAccounts(
     @Changer() actor: Actor,
-    @Args('input', { type: () => RestrictionInput }) input: RestrictionInput,
+    @ParsedArg('input', RestrictionInput) input: RestrictionRequest,
   ): Promise<RestrictionView> {
-    return this.courseAccounts.restrict(actor, RestrictionRequest.parse(withoutNulls(input)));
+    return this.courseAccounts.restrict(actor, input);
   }
 
   @Mutation(() => String, { description: "Also removes the user's sessions and tokens; returns the name" })

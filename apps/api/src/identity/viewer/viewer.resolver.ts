@@ -1,5 +1,6 @@
 import { DrvsError, ViewerView } from '@drvs/contracts';
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { Login, setSessionCookie } from '../auth/auth.controller.js';
@@ -37,11 +38,10 @@ export class ViewerResolver {
     @Args('name') name: string,
     @Args('password') password: string,
     @Context() { session, reply }: GraphqlContext,
-    @Args('code', { type: () => String, nullable: true, description: 'A one-time code, or a recovery code' })
-    code?: string | null,
+    @OptionalArg('code', String, 'A one-time code, or a recovery code') code?: string,
   ): Promise<ViewerView> {
     if (!reply) throw new DrvsError('InvalidInput', 'sign in with an HTTP request, not over a WebSocket');
-    const login = Login.parse({ name, password, code: code ?? undefined });
+    const login = Login.parse({ name, password, code: code });
     const { viewer, csrfToken, cookie } = await this.signIns.login(login, clientOf(session.request));
     setSessionCookie(session.request, reply, cookie);
     return { ...viewer, csrfToken };
@@ -52,8 +52,8 @@ export class ViewerResolver {
   })
   viewAs(
     @Context() { session }: GraphqlContext,
-    @Args('tenant', { type: () => String, nullable: true }) tenant?: string | null,
-    @Args('user', { type: () => String, nullable: true }) user?: string | null,
+    @OptionalArg('tenant', String) tenant?: string,
+    @OptionalArg('user', String) user?: string,
   ): Promise<ViewerView> {
     const authenticated = session.requireChanger();
     if (user && !tenant) return this.viewers.viewAs(authenticated, { user });

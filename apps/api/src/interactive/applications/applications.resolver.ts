@@ -2,6 +2,7 @@ import { ApplicationJob, ApplicationView, StartProgressView } from '@drvs/contra
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -33,7 +34,7 @@ export class ApplicationsResolver {
     @Args('drvm') drvm: string,
     @Args('application') application: string,
     @Context() { session }: GraphqlContext,
-    @Args('job', { type: () => ApplicationJobInput, nullable: true }) job?: object | null,
+    @OptionalArg('job', ApplicationJobInput) job?: object,
   ): Promise<StartProgressView> {
     return this.service.open(actor, session.requireAuthenticated().sessionHash, drvm, {
       application,

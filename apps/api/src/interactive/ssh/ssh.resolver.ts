@@ -1,14 +1,15 @@
 import { SshKeyView, SshServerView } from '@drvs/contracts';
 import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { SshEndpoint } from './ssh-endpoint.js';
 import { NewSshKey, SshKeysService } from './ssh-keys.service.js';
 
 const Key = objectType('SshKey', SshKeyView);
 const Server = objectType('SshServer', SshServerView);
-const OPTIONAL = { type: () => String, nullable: true };
 
 @Resolver()
 export class SshResolver {
@@ -23,26 +24,26 @@ export class SshResolver {
   }
 
   @Query(() => [Key], { description: "By default the caller's own" })
-  sshKeys(@Reader() actor: Actor, @Args('user', OPTIONAL) user?: string | null): Promise<SshKeyView[]> {
-    return this.keys.list(actor, user ?? undefined);
+  sshKeys(@Reader() actor: Actor, @OptionalArg('user', String) user?: string): Promise<SshKeyView[]> {
+    return this.keys.list(actor, user);
   }
 
   @Mutation(() => Key)
   addSshKey(
     @Changer() actor: Actor,
     @Args('key') key: string,
-    @Args('name', OPTIONAL) name?: string | null,
+    @OptionalArg('name', String) name?: string,
   ): Promise<SshKeyView> {
-    return this.keys.add(actor, NewSshKey.parse({ key, name: name ?? undefined }));
+    return this.keys.add(actor, NewSshKey.parse({ key, name: name }));
   }
 
   @Mutation(() => ID, { description: 'Its connections end' })
   async removeSshKey(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-    @Args('user', OPTIONAL) user?: string | null,
+    @IdArg('id') id: string,
+    @OptionalArg('user', String) user?: string,
   ): Promise<string> {
-    await this.keys.remove(actor, id, user ?? undefined);
+    await this.keys.remove(actor, id, user);
     return id;
   }
 }

@@ -1,6 +1,7 @@
 import { ProjectTerms, ProjectView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -25,12 +26,12 @@ export class ProjectsResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('project') project: string,
-    @Args('input', { type: () => ProjectInput }) input: object,
+    @ParsedArg('input', ProjectInput) input: ProjectTerms,
     @Args('base', { type: () => ProjectInput, ...BASE_ARGUMENT }) base?: object | null,
     @Args('isNew', { type: () => Boolean, defaultValue: false, description: 'Refuse a name that is in use' })
     isNew?: boolean,
   ): Promise<ProjectView> {
-    return this.service.set(actor, drvm, project, ProjectTerms.parse(withoutNulls(input)), {
+    return this.service.set(actor, drvm, project, input, {
       base: base ? ProjectTerms.parse(withoutNulls(base)) : undefined,
       isNew,
     });

@@ -12,6 +12,7 @@ import {
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -63,7 +64,7 @@ export class JobQueueResolver {
     @Reader() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args() args: ConnectionArgs,
-    @Args('filter', { type: () => JobFilterInput, nullable: true }) filter?: object | null,
+    @OptionalArg('filter', JobFilterInput) filter?: object,
   ): Promise<Connection<JobRow>> {
     const query = { ...pageQuery(args), ...JobFilter.parse(withoutNulls(filter ?? {})) };
     return connection(await this.service.list(actor, drvm, query), 'number');
@@ -97,8 +98,7 @@ export class JobQueueResolver {
     @Reader() actor: Actor,
     @IdArg('drvm') drvm: string,
     @IdArg('job') job: string,
-    @Args('stream', { type: () => String, nullable: true, description: 'stdout (the default) or stderr' })
-    stream?: string | null,
+    @OptionalArg('stream', String, 'stdout (the default) or stderr') stream?: string,
   ): Promise<JobOutput> {
     return this.service.output(actor, drvm, job, JobOutputQuery.parse(withoutNulls({ stream })));
   }
@@ -112,15 +112,10 @@ export class JobQueueResolver {
   submitJob(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('input', { type: () => SubmitJobInput }) input: object,
+    @ParsedArg('input', SubmitJobInput) input: SubmitJob,
     @Context() { reply }: GraphqlContext,
   ): Promise<JobRow> {
-    return this.service.submit(
-      actor,
-      drvm,
-      SubmitJob.parse(withoutNulls(input)),
-      reply && hangUpSignal(reply),
-    );
+    return this.service.submit(actor, drvm, input, reply && hangUpSignal(reply));
   }
 
   @Mutation(() => Job)

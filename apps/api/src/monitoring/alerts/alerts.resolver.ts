@@ -1,6 +1,7 @@
 import { AlertRuleView, AlertView } from '@drvs/contracts';
-import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { IntArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -12,25 +13,15 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import {
-  ALERT_STATES,
-  AlertRuleChange,
-  AlertRuleChange as AlertRuleChangeSchema,
-  AlertsService,
-  NewAlertRule,
-  Silence,
-} from './alerts.service.js';
+import { ALERT_STATES, AlertRuleChange, AlertsService, NewAlertRule, Silence } from './alerts.service.js';
 
 const AlertRule = objectType('AlertRule', AlertRuleView, { webhooks: ID });
 
 const Alert = objectType('Alert', AlertView);
 
 const NewAlertRuleInput = inputType('NewAlertRuleInput', NewAlertRule, { webhooks: ID });
-type NewAlertRuleInput = InstanceType<typeof NewAlertRuleInput>;
 
 const AlertRuleChangeInput = inputType('AlertRuleChangeInput', AlertRuleChange, { webhooks: ID });
-type AlertRuleChangeInput = InstanceType<typeof AlertRuleChangeInput>;
 
 const AlertConnection = connectionOf(Alert);
 const AlertRuleConnection = connectionOf(AlertRule);
@@ -59,18 +50,18 @@ export class AlertsResolver {
   @Mutation(() => AlertRule)
   createAlertRule(
     @Changer() actor: Actor,
-    @Args('input', { type: () => NewAlertRuleInput }) input: NewAlertRuleInput,
+    @ParsedArg('input', NewAlertRuleInput) input: NewAlertRule,
   ): Promise<AlertRuleView> {
-    return this.alerts.create(actor, NewAlertRule.parse(withoutNulls(input)));
+    return this.alerts.create(actor, input);
   }
 
   @Mutation(() => AlertRule)
   changeAlertRule(
     @Changer() actor: Actor,
     @Args('rule') rule: string,
-    @Args('input', { type: () => AlertRuleChangeInput }) input: AlertRuleChangeInput,
+    @ParsedArg('input', AlertRuleChangeInput) input: AlertRuleChange,
   ): Promise<AlertRuleView> {
-    return this.alerts.change(actor, rule, AlertRuleChangeSchema.parse(withoutNulls(input)));
+    return this.alerts.change(actor, rule, input);
   }
 
   @Mutation(() => String, { description: 'Returns the name of the removed tenant' })
@@ -83,7 +74,7 @@ export class AlertsResolver {
   silenceAlert(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('seconds', { type: () => Int }) seconds: number,
+    @IntArg('seconds') seconds: number,
   ): Promise<AlertView> {
     return this.alerts.silence(actor, id, Silence.parse({ seconds }).seconds);
   }

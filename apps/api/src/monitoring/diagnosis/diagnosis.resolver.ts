@@ -1,6 +1,7 @@
 import { DiagnosisView } from '@drvs/contracts';
-import { Args, Mutation, Resolver } from '@nestjs/graphql';
+import { Mutation, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { DiagnosisRequest, DiagnosisService } from './diagnosis.service.js';
@@ -16,13 +17,8 @@ export class DiagnosisResolver {
   })
   diagnose(
     @Changer() actor: Actor,
-    @Args('moveIn', {
-      type: () => String,
-      nullable: true,
-      description: DiagnosisRequest.shape.moveIn.description,
-    })
-    moveIn?: string | null,
+    @OptionalArg('moveIn', String, DiagnosisRequest.shape.moveIn.description) moveIn?: string,
   ): Promise<DiagnosisView> {
-    return this.service.diagnose(actor, DiagnosisRequest.parse({ moveIn: moveIn ?? undefined }));
+    return this.service.diagnose(actor, DiagnosisRequest.parse({ moveIn: moveIn }));
   }
 }

@@ -3,7 +3,6 @@ import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { fromZod } from '../../platform/http/problem.filter.js';
 import { FailureSettings, FailureSettingsInput } from './failure-settings.js';
 import { FailuresService } from './failures.service.js';
 
@@ -40,9 +39,7 @@ export class FailuresResolver {
 
   @Mutation(() => String)
   async setFailureMode(@Changer() actor: Actor, @Args('mode') mode: string): Promise<string> {
-    const request = FailureSettingsInput.safeParse({ mode });
-    if (!request.success) throw fromZod(request.error);
-    return (await this.settings.set(actor, request.data)).mode;
+    return (await this.settings.set(actor, FailureSettingsInput.parse({ mode }))).mode;
   }
 
   @Mutation(() => NodeFailure, {

@@ -2,6 +2,7 @@ import { Args, Int, Mutation, Parent, ResolveField, Resolver } from '@nestjs/gra
 import { z } from 'zod';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -33,22 +34,16 @@ export class MaintenanceResolver {
   async maintainNodes(
     @Changer() actor: Actor,
     @Args('nodes', { type: () => [String] }) nodes: string[],
-    @Args('atOnce', { type: () => Int, nullable: true }) atOnce?: number,
-    @Args('work', { type: () => String, nullable: true }) work?: string,
-    @Args('withinSeconds', { type: () => Int, nullable: true }) withinSeconds?: number,
-    @Args('mode', { type: () => String, nullable: true }) mode?: string,
-    @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
-    @Args('drainWithinSeconds', {
-      type: () => Int,
-      nullable: true,
-      description: DrainLimit.drainWithinSeconds.description,
-    })
+    @OptionalArg('atOnce', Int) atOnce?: number,
+    @OptionalArg('work', String) work?: string,
+    @OptionalArg('withinSeconds', Int) withinSeconds?: number,
+    @OptionalArg('mode', String) mode?: string,
+    @OptionalArg('allowUnprotected', Boolean) allowUnprotected?: boolean,
+    @OptionalArg('drainWithinSeconds', Int, DrainLimit.drainWithinSeconds.description)
     drainWithinSeconds?: number,
-    @Args('atLimit', { type: () => String, nullable: true, description: DrainLimit.atLimit.description })
-    atLimit?: string,
-    @Args('staysDrained', { type: () => Boolean, nullable: true }) staysDrained?: boolean,
-    @Args('suspend', { type: () => Boolean, nullable: true, description: DrainLimit.suspend.description })
-    suspend?: boolean,
+    @OptionalArg('atLimit', String, DrainLimit.atLimit.description) atLimit?: string,
+    @OptionalArg('staysDrained', Boolean) staysDrained?: boolean,
+    @OptionalArg('suspend', Boolean, DrainLimit.suspend.description) suspend?: boolean,
   ): Promise<Operation> {
     const kind = work ?? (withinSeconds == null ? undefined : 'wait');
     const given = {
@@ -72,8 +67,8 @@ export class MaintenanceResolver {
   async continueOperation(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('nodes', { type: () => [String], nullable: true }) nodes?: string[],
-    @Args('failure', { type: () => String, nullable: true }) failure?: string,
+    @OptionalArg('nodes', [String]) nodes?: string[],
+    @OptionalArg('failure', String) failure?: string,
   ): Promise<Operation> {
     const request = ContinueRequest.parse(withoutNulls({ nodes, failure }));
     return operationObject(await this.maintenance.proceed(actor, id, request));

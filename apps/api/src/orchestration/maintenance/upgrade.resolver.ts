@@ -1,10 +1,10 @@
 import { UpgradePlanView } from '@drvs/contracts';
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { UpgradeRequest } from './maintenance-request.js';
 import { Upgrades } from './upgrade.service.js';
 
@@ -13,7 +13,6 @@ const UpgradePlan = objectType('UpgradePlan', UpgradePlanView, {
   restarts: 'UpgradeRestart',
 });
 const UpgradeInput = inputType('UpgradeInput', UpgradeRequest);
-type UpgradeInput = InstanceType<typeof UpgradeInput>;
 
 @Resolver()
 export class UpgradeResolver {
@@ -22,10 +21,10 @@ export class UpgradeResolver {
   @Query(() => UpgradePlan, { description: "How the nodes would be upgraded to the API's version" })
   upgradePlan(
     @Reader() actor: Actor,
-    @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
-    @Args('suspend', { type: () => Boolean, nullable: true }) suspend?: boolean,
+    @OptionalArg('allowUnprotected', Boolean) allowUnprotected?: boolean,
+    @OptionalArg('suspend', Boolean) suspend?: boolean,
   ): Promise<UpgradePlanView> {
-    return this.upgrades.plan(actor, allowUnprotected ?? false, suspend);
+    return this.upgrades.plan(actor, allowUnprotected, suspend);
   }
 
   @Mutation(() => Operation, {
@@ -33,8 +32,8 @@ export class UpgradeResolver {
   })
   async upgradeNodes(
     @Changer() actor: Actor,
-    @Args('input', { type: () => UpgradeInput }) input: UpgradeInput,
+    @ParsedArg('input', UpgradeInput) input: UpgradeRequest,
   ): Promise<Operation> {
-    return operationObject(await this.upgrades.run(actor, UpgradeRequest.parse(withoutNulls(input))));
+    return operationObject(await this.upgrades.run(actor, input));
   }
 }

@@ -4,6 +4,7 @@ import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -40,8 +41,8 @@ export class PlansResolver {
   previewDrain(
     @Changer() actor: Actor,
     @Args('name') name: string,
-    @Args('saveJobs', { type: () => Boolean, nullable: true }) saveJobs?: boolean,
-    @Args('suspend', { type: () => Boolean, nullable: true }) suspend?: boolean,
+    @OptionalArg('saveJobs', Boolean) saveJobs?: boolean,
+    @OptionalArg('suspend', Boolean) suspend?: boolean,
   ): Promise<DrainPreviewView> {
     return this.previews.preview(actor, name, { saveJobs, suspend });
   }
@@ -63,9 +64,9 @@ export class PlansResolver {
   makePlan(
     @Changer() actor: Actor,
     @Args('kind') kind: string,
-    @Args('node', { type: () => String, nullable: true }) node?: string,
-    @Args('mode', { type: () => String, nullable: true }) mode?: string,
-    @Args('remove', { type: () => Boolean, nullable: true }) remove?: boolean,
+    @OptionalArg('node', String) node?: string,
+    @OptionalArg('mode', String) mode?: string,
+    @OptionalArg('remove', Boolean) remove?: boolean,
   ): Promise<ClusterPlan> {
     const request = PlanRequest.safeParse(withoutNulls({ kind, node, mode, remove }));
     if (request.success) return this.plans.make(actor, request.data);
@@ -98,11 +99,9 @@ export class PlansResolver {
   async drainNode(
     @Changer() actor: Actor,
     @Args('name') name: string,
-    @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
+    @OptionalArg('allowUnprotected', Boolean) allowUnprotected?: boolean,
   ): Promise<Operation> {
-    return operationObject(
-      await this.drains.drain(actor, name, false, undefined, allowUnprotected ?? undefined),
-    );
+    return operationObject(await this.drains.drain(actor, name, false, undefined, allowUnprotected));
   }
 
   @Mutation(() => Operation, { description: 'Drains a node, and removes it permanently once it is empty' })

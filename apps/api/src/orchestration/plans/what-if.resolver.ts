@@ -1,9 +1,9 @@
 import { WhatIfView } from '@drvs/contracts';
-import { Args, Query, Resolver } from '@nestjs/graphql';
+import { Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg } from '../../platform/graphql/arguments.js';
 import { Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { WhatIfService } from './what-if.service.js';
 import { WhatIfRequest } from './what-if-request.js';
 
@@ -11,7 +11,6 @@ const WhatIfInput = inputType('WhatIfInput', WhatIfRequest, {
   addNodes: 'MoreNodesInput',
   addDrvms: 'MoreDrvmsInput',
 });
-type WhatIfInput = InstanceType<typeof WhatIfInput>;
 
 const WhatIf = objectType('WhatIf', WhatIfView, {
   before: 'SupposedCluster',
@@ -31,13 +30,8 @@ export class WhatIfResolver {
   @Query(() => WhatIf, { description: 'Nothing is changed' })
   whatIf(
     @Reader() actor: Actor,
-    @Args('input', { type: () => WhatIfInput }) { addNodes, addDrvms, ...input }: WhatIfInput,
+    @ParsedArg('input', WhatIfInput) request: WhatIfRequest,
   ): Promise<WhatIfView> {
-    const request = {
-      ...withoutNulls(input),
-      addNodes: addNodes?.map(withoutNulls),
-      addDrvms: addDrvms?.map(withoutNulls),
-    };
-    return this.service.ask(actor, WhatIfRequest.parse(request));
+    return this.service.ask(actor, request);
   }
 }

@@ -1,9 +1,9 @@
-import { Args, Mutation, Resolver } from '@nestjs/graphql';
+import { Mutation, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { inputType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { RefreshRequest, RefreshService } from './refresh.service.js';
 
 const RefreshNodesInput = inputType('RefreshNodesInput', RefreshRequest);
@@ -17,8 +17,8 @@ export class RefreshResolver {
   })
   async refreshNodes(
     @Changer() actor: Actor,
-    @Args('input', { type: () => RefreshNodesInput }) input: object,
+    @ParsedArg('input', RefreshNodesInput) input: RefreshRequest,
   ): Promise<Operation> {
-    return operationObject(await this.refreshes.start(actor, RefreshRequest.parse(withoutNulls(input))));
+    return operationObject(await this.refreshes.start(actor, input));
   }
 }

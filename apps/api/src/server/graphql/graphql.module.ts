@@ -6,62 +6,9 @@ import { MercuriusDriver, type MercuriusDriverConfig } from '@nestjs/mercurius';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type DocumentNode, type ExecutionResult, type GraphQLSchema, validate } from 'graphql';
 import type { WebSocket, WebSocketServer } from 'ws';
-import { BackupsModule } from '../../backups/api/backups.module.js';
-import { ExpiryModule } from '../../backups/expiry/expiry.module.js';
-import { NodeObjects } from '../../cluster/nodes/node-objects.js';
-import { NodesModule } from '../../cluster/nodes/nodes.module.js';
-import { CoursesModule } from '../../courses/courses.module.js';
-import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
-import { DevicesModule } from '../../drvms/devices/devices.module.js';
-import { FilesModule } from '../../drvms/files/files.module.js';
-import { GuestsModule } from '../../drvms/guests/guests.module.js';
-import { LeasesModule } from '../../drvms/leases/leases.module.js';
-import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
-import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
-import { PeopleModule } from '../../drvms/people/people.module.js';
-import { ProcessesModule } from '../../drvms/processes/processes.module.js';
-import { QuarantineModule } from '../../drvms/quarantine/quarantine.module.js';
-import { ReconfigureModule } from '../../drvms/resize/reconfigure.module.js';
-import { RunsModule } from '../../drvms/runs/runs.module.js';
-import { SharingModule } from '../../drvms/sharing/sharing.module.js';
-import { TemplatesModule } from '../../drvms/templates/templates.module.js';
-import { EnvironmentsModule } from '../../environments/environments.module.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
 import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { type GraphqlContext, GraphqlSession } from '../../identity/auth/graphql-session.js';
-import { DepartmentsModule } from '../../identity/departments/departments.module.js';
-import { GroupsModule } from '../../identity/groups/groups.module.js';
-import { LinksModule } from '../../identity/links/links.module.js';
-import { QuotaRequestsModule } from '../../identity/quota-requests/quota-requests.module.js';
-import { SessionsModule } from '../../identity/sessions/sessions.module.js';
-import { SingleSignOnModule } from '../../identity/single-sign-on/single-sign-on.module.js';
-import { TenantsModule } from '../../identity/tenants/tenants.module.js';
-import { TokensModule } from '../../identity/tokens/tokens.module.js';
-import { TotpModule } from '../../identity/totp/totp.module.js';
-import { UsersModule } from '../../identity/users/users.module.js';
-import { ImagesModule } from '../../images/images.module.js';
-import { ApplicationsModule } from '../../interactive/applications/applications.module.js';
-import { SshModule } from '../../interactive/ssh/ssh.module.js';
-import { JobLoansModule } from '../../jobs/loans/job-loans.module.js';
-import { ProjectsModule } from '../../jobs/projects/projects.module.js';
-import { JobQueueModule } from '../../jobs/queue/job-queue.module.js';
-import { AlertsModule } from '../../monitoring/alerts/alerts.module.js';
-import { ClusterHistory } from '../../monitoring/cluster-map/cluster-history.service.js';
-import { ClusterMaps } from '../../monitoring/cluster-map/cluster-map.service.js';
-import { DiagnosisModule } from '../../monitoring/diagnosis/diagnosis.module.js';
-import { EnergyModule } from '../../monitoring/energy/energy.module.js';
-import { EventStreamModule } from '../../monitoring/event-stream/event-stream.module.js';
-import { PoolsModule } from '../../monitoring/pools/pools.module.js';
-import { TelemetryModule } from '../../monitoring/telemetry/telemetry.module.js';
-import { UsageModule } from '../../monitoring/usage/usage.module.js';
-import { WebhooksModule } from '../../monitoring/webhooks/webhooks.module.js';
-import { OperationsModule } from '../../operations/operations.module.js';
-import { FailureModule } from '../../orchestration/failure/failure.module.js';
-import { MaintenanceModule } from '../../orchestration/maintenance/maintenance.module.js';
-import { PlansModule } from '../../orchestration/plans/plans.module.js';
-import { PowerModule } from '../../orchestration/power/power.module.js';
-import { RefreshModule } from '../../orchestration/refresh/refresh.module.js';
-import { SchedulesModule } from '../../orchestration/schedules/schedules.module.js';
 import { formatErrors, MAX_FAULTS } from '../../platform/graphql/errors.js';
 import { isOwnOrigin } from '../../platform/http/own-origin.js';
 import { requireValidInput } from '../../platform/http/valid-input.js';
@@ -73,7 +20,6 @@ import {
   requireShortSource,
 } from './document-limits.js';
 import { MAX_BATCH, requireWithinLimits } from './query-limits.js';
-import { RESOLVERS } from './resolvers.js';
 import { SocketGate } from './socket-gate.js';
 
 const KEEP_ALIVE_MS = 15_000;
@@ -92,57 +38,7 @@ const MAX_COMPILED_FIELDS = 300;
       inject: [AuthService, RateLimits, CredentialWatch],
       useFactory: configuration,
     }),
-    BackupsModule,
-    ExpiryModule,
-    ConsolesModule,
-    DrvmsModule,
-    EventStreamModule,
-    FilesModule,
-    RunsModule,
-    JobQueueModule,
-    PeopleModule,
-    ProjectsModule,
-    JobLoansModule,
-    GuestsModule,
-    RefreshModule,
-    ImagesModule,
-    EnvironmentsModule,
-    PoolsModule,
-    DiagnosisModule,
-    LeasesModule,
-    NodesModule,
-    DevicesModule,
-    OperationsModule,
-    PlansModule,
-    MaintenanceModule,
-    EnergyModule,
-    PowerModule,
-    FailureModule,
-    QuarantineModule,
-    ProcessesModule,
-    QuotaRequestsModule,
-    ReconfigureModule,
-    SchedulesModule,
-    SingleSignOnModule,
-    TemplatesModule,
-    ApplicationsModule,
-    SshModule,
-    DepartmentsModule,
-    SharingModule,
-    CoursesModule,
-    GroupsModule,
-    TenantsModule,
-    TokensModule,
-    UsersModule,
-    LinksModule,
-    SessionsModule,
-    TotpModule,
-    AlertsModule,
-    TelemetryModule,
-    UsageModule,
-    WebhooksModule,
   ],
-  providers: [NodeObjects, DrvmObjects, ClusterMaps, ClusterHistory, ...RESOLVERS],
 })
 export class GraphqlModule {}
 
