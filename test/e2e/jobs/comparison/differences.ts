@@ -117,6 +117,14 @@ const INTENDED: [reason: string, applies: (difference: Difference, context: Cont
       ((text.includes('linger left') && drvs === '1:0') || (text.includes('TimeLimit=1') && drvs === '0:15')),
   ],
   [
+    'For srun outside a job, Slurm’s DerivedExitCode lacks the step in some runs. DRVS always has it.',
+    ({ subject, field, slurm, drvs }, context) =>
+      field === 'DerivedExitCode' &&
+      slurm === '0:0' &&
+      !context.slurm[`${subject}.batch`] &&
+      drvs === context.slurm[`${subject}.0`]?.ExitCode,
+  ],
+  [
     'sbatch --wait fails for a job that was cancelled. On Slurm it succeeds, and the next stage runs without its input.',
     ({ subject, slurm, drvs }, context) =>
       subject === 'file submit.out' &&

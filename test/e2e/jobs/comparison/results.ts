@@ -65,7 +65,11 @@ function readResult(folder: string, { files }: Case, rows: string[][], waiting: 
     );
     // The elements of an array that never started have one row, or a row each.
     const elements = /^(\d+_)\[(.*?)(%\d+)?\]$/.exec(id);
-    for (const each of elements ? parseHosts(`${elements[1]}[${elements[2]}]`) : [id])
+    // Slurm's common row can still name an element that has run, and has a row of its own.
+    const ids = elements
+      ? parseHosts(`${elements[1]}[${elements[2]}]`).filter((each) => !rows.some((row) => row[1] === each))
+      : [id];
+    for (const each of ids)
       result[`job ${named(each)}`] = {
         ...fields,
         State: waiting.includes(each) ? 'PENDING' : fields.State.split(' ')[0],
