@@ -1,4 +1,3 @@
-import { decodeText } from '../files/text-files.js';
 import { csvLines } from './csv.js';
 import { formatOf } from './sheet.js';
 
@@ -18,7 +17,7 @@ export interface ListedAddress {
 export function readAddressList(bytes: Uint8Array): ListedAddress[] | null {
   if (formatOf(bytes) !== 'text') return null;
   const found: ListedAddress[] = [];
-  for (const [index, untrimmed] of csvLines(decodeText(bytes)).entries()) {
+  for (const [index, untrimmed] of csvLines(bytes).entries()) {
     const text = untrimmed.replace(/^[\s,;]+/, '');
     for (ITEM.lastIndex = 0; ITEM.lastIndex < text.length;) {
       const [, quoted, plain, bracketed, bare] = ITEM.exec(text) ?? [];

@@ -1,13 +1,18 @@
 import { msg } from '@drvs/contracts/localizable';
 import { CsvError, parse } from 'csv-parse/sync';
+import { decodeText } from '../files/text-files.js';
 import { InputError } from '../input-error.js';
+import { requireKnownCodePage } from './code-pages.js';
 import { MAX_COLUMNS, MAX_LINES, type SheetRow, tooLarge } from './sheet.js';
 
 export const DELIMITERS = [',', ';', '\t', '|'] as const;
 
 /** With line feeds only, and without the empty rows that spreadsheets leave at the end. @throws InputError */
-export function csvLines(text: string): string[] {
-  const lines = text.replaceAll('\x1a', '').split(/\r\n|\n|\r/);
+export function csvLines(bytes: Uint8Array): string[] {
+  const lines = decodeText(bytes)
+    .replaceAll('\x1a', '')
+    .split(/\r\n|\n|\r/);
+  requireKnownCodePage(bytes, lines);
   lines.length = lines.findLastIndex((line) => /[^\s,;|]/.test(line)) + 1;
   if (lines.length > MAX_LINES) throw tooLarge(msg`${MAX_LINES} lines`);
   return lines;

@@ -1,5 +1,4 @@
 import { type Localizable, msg } from '@drvs/contracts/localizable';
-import { decodeText } from '../files/text-files.js';
 import { InputError, MAX_VALUE_LENGTH, quoted } from '../input-error.js';
 import { plain } from '../spelling.js';
 import { csvLines, DELIMITERS, parseCsv } from './csv.js';
@@ -56,13 +55,13 @@ export function readTable<Key extends string>(bytes: Uint8Array, columns: Column
     const message = 'the file is an .xls workbook, or has a password';
     throw new InputError('UnreadableFile', message, 'Save it as .xlsx or CSV, without a password.');
   }
-  return formatOf(bytes) === 'zip' ? fromWorkbook(bytes, columns) : fromText(decodeText(bytes), columns);
+  return formatOf(bytes) === 'zip' ? fromWorkbook(bytes, columns) : fromText(csvLines(bytes), columns);
 }
 
 /** The cells of the row that looks like a header, for a person to choose from: the first of the fullest rows near the top. */
 export function likelyHeaders(bytes: Uint8Array): string[] {
   if (formatOf(bytes) === 'xls') return [];
-  const top = formatOf(bytes) === 'zip' ? null : csvLines(decodeText(bytes)).slice(0, HEADER_WITHIN_LINES);
+  const top = formatOf(bytes) === 'zip' ? null : csvLines(bytes).slice(0, HEADER_WITHIN_LINES);
   const tables = top ? DELIMITERS.map((delimiter) => parseCsv(top, delimiter)) : readSheets(bytes);
   return tables
     .flatMap(({ rows }) => rows.filter(({ line }) => line <= HEADER_WITHIN_LINES))
@@ -81,8 +80,7 @@ function fromWorkbook<Key extends string>(bytes: Uint8Array, columns: Columns<Ke
   return tableOf(best.rows, best.header, unread);
 }
 
-function fromText<Key extends string>(text: string, columns: Columns<Key>): Table<Key> {
-  const lines = csvLines(text);
+function fromText<Key extends string>(lines: readonly string[], columns: Columns<Key>): Table<Key> {
   const top = lines.slice(0, HEADER_WITHIN_LINES);
   const [best] = DELIMITERS.flatMap((delimiter) => {
     const header = findHeader(parseCsv(top, delimiter).rows, columns);

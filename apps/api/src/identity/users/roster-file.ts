@@ -45,6 +45,8 @@ const NO_PERSON =
   /^(points possible|puntos posibles|student, test|test student|(de )?prueba, estudiante( de)?)$/i;
 /** The label of a spreadsheet's summary row, which is also a valid user name. */
 const SUMMARY = /^((sub)?total(e?s)?|average|promedio)$/i;
+/** A number with thousands separators or an exponent, as a spreadsheet formats a student number. */
+const FORMATTED_NUMBER = /^\d{1,3}([.,]\d{3})+([.,]\d+)?$|^\d([.,]\d+)?e\+\d+$/;
 const TEAM_WORD = /^(team|equipo|group|grupo)\b/i;
 
 export async function readRoster(
@@ -64,6 +66,10 @@ function isPerson({ cells }: TableRow<RosterColumn>): boolean {
   if (NO_PERSON.test(cells.student?.text ?? '')) return false;
   return !(Object.keys(cells).length === 1 && SUMMARY.test(cells.username?.text ?? ''));
 }
+
+/** Programs that hold a column as decimal numbers save 10234 as `10234.0` or `10234,00`. `10.000` is ambiguous. */
+const withoutZeroFraction = (text: string): string =>
+  FORMATTED_NUMBER.test(text) ? text : text.replace(/^(\d+)[.,]0+$/, '$1');
 
 /** Moodle lists all of a person's groups in one cell. If just one of them is named as a team, that is the team. */
 function teamOf(groups: string): string {
@@ -102,13 +108,19 @@ function entryOf(
       : undefined);
   // Of several addresses, the first.
   const email = address?.text.toLowerCase().replace(/^([^\s,;]+@[^\s,;]+)[\s,;]+\S+@.*/s, '$1') ?? null;
-  const name = cells.username?.text.toLowerCase() ?? email ?? '';
+  const name = withoutZeroFraction(cells.username?.text.toLowerCase() ?? email ?? '');
   const word = cells.role?.text.toLowerCase().normalize() ?? 'member';
   const staff = hasStaff ? STAFF_WORDS.find(([, pattern]) => pattern.test(word))?.[0] : undefined;
   const role = staff ? 'member' : (ROLE_WORDS.get(word) ?? null);
 
   check('email', Email, email);
   if (name === '') refuse(null, 'the row has neither a user name nor an e-mail address', 'Give one of them.');
+  if (FORMATTED_NUMBER.test(name))
+    refuse(
+      'username',
+      msg`"${cells.username?.text}" is a formatted number, not a user name`,
+      'Format the column as text, with all digits and no separators.',
+    );
   const suggestion = suggestName(name.split('@')[0]!);
   check(
     cells.username ? 'username' : 'email',
@@ -123,7 +135,9 @@ function entryOf(
       msg`"${cells.role?.text}" is not a role`,
       hasStaff ? 'Write student, teacher or assistant.' : 'Write member, auditor or tenant-admin.',
     );
-  const team = cells.team ? teamOf(cells.team.text.replace(/\s+/g, ' ').normalize()) : null;
+  const team = cells.team
+    ? teamOf(withoutZeroFraction(cells.team.text).replace(/\s+/g, ' ').normalize())
+    : null;
   check('team', TeamName, team);
   return { line, name, displayName, email, role, team, fault, ...(staff && { staff }) };
 }
