@@ -89,6 +89,17 @@ export const IncomingMove = z.object({
 });
 export type IncomingMove = z.infer<typeof IncomingMove>;
 
+const Terms = z.object({ guaranteed: ResourceAmounts, ceiling: ResourceAmounts, held: ResourceAmounts });
+const SLICE = { sliceId: z.string(), nodeId: z.string(), node: z.string() };
+
+/** What a resize does to one slice. What grows or is added is in the ledger from the moment that the request is accepted. */
+export const ResizeChange = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('add'), ...SLICE, after: Terms }),
+  z.object({ kind: z.literal('resize'), ...SLICE, before: Terms, after: Terms }),
+  z.object({ kind: z.literal('remove'), ...SLICE, before: Terms }),
+]);
+export type ResizeChange = z.infer<typeof ResizeChange>;
+
 /** All a container needs to start; the agent keeps it on disk and can start the container again without the API. */
 export const ContainerSpec = z.object({
   drvmId: z.string(),
@@ -131,6 +142,8 @@ export const ContainerSpec = z.object({
       /** Absent only from the specs that 0.5.0 and earlier releases have stored. */
       parked: z.array(ParkedSlice).optional(),
       incoming: IncomingMove.optional(),
+      /** The changes of an unfinished resize, or of its rollback. */
+      resize: z.array(ResizeChange).optional(),
       /** Of a DRVM that a drain has suspended: the indexes of the slices whose nodes it waits for. */
       suspendedFor: z.array(z.int()).optional(),
     })

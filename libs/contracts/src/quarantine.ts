@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { ContainerSpec } from './container-spec.js';
 import { HomePlace } from './container-status.js';
+import { WARNING_TEXTS } from './views/common.js';
 
 /** What a node stores of one DRVM, as its agent reads it from disk. */
 export const StoredCopy = z.object({
@@ -42,6 +43,7 @@ export const AdoptedDrvm = z.object({
   tenant: z.string(),
   nodes: z.array(z.string()),
   warnings: z.array(z.string()).describe('What could not be restored'),
+  ...WARNING_TEXTS,
 });
 export type AdoptedDrvm = z.infer<typeof AdoptedDrvm>;
 

@@ -36,6 +36,17 @@ async function drainUntilMigration() {
   await isMoving;
 }
 
+/** Starts a resize that adds a slice on n3, removes that on n1, and then shrinks that on n2. */
+async function resizeUntil(method, matches?) {
+  const isReached = site.hold(method, matches);
+  site.size.memoryMiB = 5000;
+  run.resize = await site.rest('PATCH', 'drvms/lab', {
+    memoryMiB: 5000,
+    nodes: { add: ['n3'], remove: ['n1'] },
+  });
+  await isReached;
+}
+
 const STATES = {
   parked: () => site.succeeds(drain('n1')),
   async saved() {
@@ -70,6 +81,8 @@ const STATES = {
     await drainUntilMigration();
     expect(site.agents.get('n2').specs.get(site.labId).limits.memoryMiB).toBe(3000);
   },
+  resizing: () => resizeUntil('process.migrate'),
+  shrinking: () => resizeUntil('drvm.update', ({ index, limits }) => index === 1 && limits.memoryMiB < 3000),
   async 'backing up'() {
     const isReading = site.hold('archive.read');
     run.backup = await backUp();
@@ -162,8 +175,13 @@ const EVENTS = {
       else await dump();
     },
     async during(state) {
-      const target = { moving: 'n3', merging: 'n2' }[state];
-      await restoreDatabase(target && [`its unfinished move from n1 to ${target} is being rolled back`]);
+      const warning = {
+        moving: 'its unfinished move from n1 to n3 is being rolled back',
+        merging: 'its unfinished move from n1 to n2 is being rolled back',
+        resizing: 'its unfinished resize is being completed',
+        shrinking: 'its unfinished resize is being completed',
+      }[state];
+      await restoreDatabase(warning && [warning]);
       if (state === 'lent') expect(run.quarantined).toEqual([]);
     },
   },
@@ -202,6 +220,8 @@ async function repair(state) {
     if (run.lost)
       await post(`operations/${id}/cancel`).catch((error) => expect(error.code).toBe('StateConflict'));
   await site.idle();
+  if (run.lost && run.resize && (await site.ended(run.resize)).state !== 'succeeded')
+    site.size.memoryMiB = 6000;
   for (const name of site.agents.keys())
     if (name !== run.lost) await site.succeeds(post(`nodes/${name}/restore`, { mode: 'return' }));
   if (run.lost) {
@@ -257,6 +277,8 @@ const ONCE_FAILED = [
   ['moving', 'a restore of an earlier database'],
   ['merging', 'a restore of an earlier database'],
   ['merging', 'a resize'],
+  ['resizing', 'a restore of an earlier database'],
+  ['shrinking', 'a restore of an earlier database'],
   ['lent', 'a restore of the database of that moment'],
 ];
 const others = ALL.filter((pair) => !ONCE_FAILED.some((each) => String(each) === String(pair)));
@@ -272,7 +294,7 @@ for (const [state, event] of scaled({ ci: sample, lab: ALL })) {
     async () => {
       [site, run] = [new Site(postgres), {}];
       await site.start();
-      if (state === 'moving') await site.addNode('n3');
+      if (['moving', 'resizing', 'shrinking'].includes(state)) await site.addNode('n3');
       await EVENTS[event].before?.(state);
       await STATES[state]();
       await EVENTS[event].during(state);

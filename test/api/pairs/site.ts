@@ -30,7 +30,12 @@ export class Site {
     { job: 2, node: 'n2', hasRoom: true, isKilled: false },
   ];
   file = Buffer.from('results');
-  #held: { method: string; isReached: boolean; released: PromiseWithResolvers<void> };
+  #held: {
+    method: string;
+    matches: (params) => boolean;
+    isReached: boolean;
+    released: PromiseWithResolvers<void>;
+  };
   #imported: Buffer[] = [];
   #folder: string;
   #url: string;
@@ -139,14 +144,20 @@ export class Site {
     return (await this.db.slice.findFirstOrThrow({ where, include: { node: true } })).node.name;
   }
 
-  /** Calls of that method of the containers wait from now on. @returns resolves at the first */
-  hold(method: string): Promise<boolean> {
-    this.#held = { method, isReached: false, released: Promise.withResolvers() };
+  /** Calls of that method of the agents or containers wait from now on. @returns resolves at the first */
+  hold(method: string, matches = (_params) => true): Promise<boolean> {
+    this.#held = { method, matches, isReached: false, released: Promise.withResolvers() };
     return until(`a call of ${method}`, () => this.#held.isReached, WAIT_MS);
   }
 
   release() {
     this.#held?.released.resolve();
+  }
+
+  async #waitIfHeld(id, method, params) {
+    if (id !== this.labId || method !== this.#held?.method || !this.#held.matches(params)) return;
+    this.#held.isReached = true;
+    await this.#held.released.promise;
   }
 
   killJobsOn(node: string) {
@@ -176,8 +187,9 @@ export class Site {
   }
 
   /** What a call to an agent does to the jobs and the file. */
-  #observe(node, method, id, params) {
+  async #observe(node, method, id, params) {
     if (id !== this.labId) return;
+    await this.#waitIfHeld(id, method, params);
     const agent = this.agents.get(node);
     const isRestart = method === 'drvm.start' && params.certificate !== agent.specs.get(id)?.certificate;
     const runs = agent.containers.get(id)?.state === 'running';
@@ -189,10 +201,7 @@ export class Site {
   async #serve(agent, id, method, params, context) {
     if (agent.containers.get(id).state !== 'running')
       throw new DrvsError('ContainerUnreachable', 'it is stopped');
-    if (id === this.labId && method === this.#held?.method) {
-      this.#held.isReached = true;
-      await this.#held.released.promise;
-    }
+    await this.#waitIfHeld(id, method, params);
     const running = id === this.labId ? this.jobs.filter(({ node, isKilled }) => node && !isKilled) : [];
     switch (method) {
       case 'process.list':

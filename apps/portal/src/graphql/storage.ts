@@ -46,6 +46,7 @@ export const AdoptQuarantinedMutation = graphql(`
     adoptQuarantined(drvm: $drvm, name: $name, tenant: $tenant, partial: $partial) {
       name
       warnings
+      warningTexts
     }
   }
 `);

@@ -1,4 +1,4 @@
-import type { ContainerSpec } from '@drvs/contracts';
+import { type ContainerSpec, type Localizable, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 import { unconfirmedShares } from '../model/recorded-shares.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
@@ -13,17 +13,21 @@ export async function adoptAccess(
   tx: Transaction,
   recorded: SpecifiedDrvm,
   latest: ContainerSpec,
-): Promise<string[]> {
+): Promise<Localizable[]> {
   const { id, name, tenantId } = recorded;
-  const warnings: string[] = [];
+  const warnings: Localizable[] = [];
   const { ownerId } = (latest.definition?.request ?? {}) as { ownerId?: string };
   if (ownerId === undefined) {
     if (recorded.isPrivate)
-      warnings.push(`it stays private, although its nodes have it open: \`drvs drvm owner ${name} --none\``);
+      warnings.push(
+        msg`it stays private, although its nodes have it open: \`drvs drvm owner ${name} --none\``,
+      );
   } else if (!recorded.isPrivate || ownerId !== recorded.ownerId) {
     const owner = await tx.user.findFirst({ where: { id: ownerId, tenantId } });
     await drvmRepository.makePrivate(tx, id, owner?.id ?? null);
-    warnings.push(owner ? `it is private, and belongs to ${owner.name}` : 'it is private, without an owner');
+    warnings.push(
+      owner ? msg`it is private, and belongs to ${owner.name}` : msg`it is private, without an owner`,
+    );
   }
   const withdrawn = { id: { in: unconfirmedShares(recorded.shares, latest).map((share) => share.id) } };
   const named = { select: { name: true } };
@@ -33,7 +37,7 @@ export async function adoptAccess(
     orderBy: { id: 'asc' },
   })) {
     warnings.push(
-      `its share with ${user?.name ?? `group:${group?.name}`} (${access}) may have been withdrawn, and was removed`,
+      msg`its share with ${user?.name ?? `group:${group?.name}`} (${access}) may have been withdrawn, and was removed`,
     );
   }
   await shareRepository.remove(tx, withdrawn);

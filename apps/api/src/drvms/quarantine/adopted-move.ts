@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { IncomingMove } from '@drvs/contracts';
+import { type IncomingMove, type Localizable, msg } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -21,7 +21,7 @@ export async function rollBackAdoptedMove(
   tx: Transaction,
   { drvmId, tenantId, name, latest, members }: Adoption,
   requestedBy: string,
-): Promise<string[]> {
+): Promise<Localizable[]> {
   if (!latest) return [];
   const drvm = await specifiedDrvm(tx, drvmId);
   for (const { spec } of members) {
@@ -65,7 +65,7 @@ export async function rollBackAdoptedMove(
           }),
     });
     await sliceRepository.setIncoming(tx, drvmId, { id: target.id, move });
-    return [`its unfinished move from ${source.node.name} to ${target.node.name} is being rolled back`];
+    return [msg`its unfinished move from ${source.node.name} to ${target.node.name} is being rolled back`];
   }
   return [];
 }

@@ -1,5 +1,13 @@
 import { X509Certificate } from 'node:crypto';
-import { type CampusAddress, type ContainerSpec, type ParkedSlice, pemBlocks } from '@drvs/contracts';
+import {
+  type CampusAddress,
+  type ContainerSpec,
+  type Localizable,
+  msg,
+  type ParkedSlice,
+  pemBlocks,
+  type ResizeChange,
+} from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma } from '../../gen/client.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
@@ -29,6 +37,8 @@ export interface Adoption extends AdoptionPlan {
   wiped: { index: number; nodeId: string }[];
   /** They are recorded as parked, and start as soon as their nodes are in service. */
   parked: (ParkedSlice & { nodeId: string })[];
+  /** The changes of an unfinished resize, with this database's ids of their nodes. */
+  resize: ResizeChange[];
 }
 
 /** Makes the database say what the nodes hold. @returns warnings about what could not be restored */
@@ -36,7 +46,7 @@ export async function writeAdoption(
   tx: Transaction,
   secrets: SecretBox,
   adoption: Adoption,
-): Promise<string[]> {
+): Promise<Localizable[]> {
   const { drvmId, tenantId, recorded, latest, members, wiped } = adoption;
   // Its slices are recorded anew at their full size, which includes what they have lent.
   await endLoansOf(tx, drvmId);
@@ -77,7 +87,7 @@ export async function writeAdoption(
     for (const slice of adoption.parked) warnings.push(...(await writeParked(tx, adoption, slice)));
     // The lease may have been extended since the dump, and its end would delete the DRVM.
     const hadExpired = await leaseRepository.removeIfExpired(tx, drvmId);
-    if (hadExpired) warnings.push('its lease had ended according to the database, and was removed');
+    if (hadExpired) warnings.push(msg`its lease had ended according to the database, and was removed`);
   }
   await drvmRepository.markAdopted(tx, drvmId);
   await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
@@ -144,7 +154,7 @@ async function writeParked(
   tx: Transaction,
   { drvmId, tenantId, latest }: Adoption,
   { index, nodeId, nodeName, guaranteed, ceiling, deviceKeys }: Adoption['parked'][number],
-): Promise<string[]> {
+): Promise<Localizable[]> {
   const owner = { drvmId, tenantId, nodeId };
   await deviceRepository.detach(tx, { drvmId, nodeId });
   await sliceRepository.create(tx, {
@@ -162,13 +172,13 @@ async function writeGrants(
   tx: Transaction,
   { drvmId, tenantId }: Adoption,
   { spec, nodeId, node }: Candidate,
-): Promise<string[]> {
-  const warnings: string[] = [];
+): Promise<Localizable[]> {
+  const warnings: Localizable[] = [];
   const owner = { drvmId, tenantId, nodeId };
   const { publish = [], restricted = [] } = spec.network ?? {};
   for (const { port, to, from } of [...publish.map((each) => ({ ...each, from: [] })), ...restricted]) {
     const isPublished = await portRepository.publishIfFree(tx, { ...owner, port, target: to, sources: from });
-    if (!isPublished) warnings.push(`port ${port} of ${node} is published by another DRVM`);
+    if (!isPublished) warnings.push(msg`port ${port} of ${node} is published by another DRVM`);
   }
   const keys = spec.definition?.deviceKeys ?? spec.devices?.map((device) => device.key) ?? [];
   return [...warnings, ...(await attachDevices(tx, owner, node, keys))];
@@ -180,13 +190,13 @@ async function attachDevices(
   owner: Record<'drvmId' | 'tenantId' | 'nodeId', string>,
   node: string,
   keys: readonly string[],
-): Promise<string[]> {
+): Promise<Localizable[]> {
   const { nodeId } = owner;
-  const warnings: string[] = [];
+  const warnings: Localizable[] = [];
   for (const key of keys) {
     const device = await tx.providedDevice.findFirst({ where: { nodeId, key, present: true, reserved: 0 } });
     const isAttached = device && (await deviceRepository.attachIfFree(tx, { ...owner, deviceId: device.id }));
-    if (!isAttached) warnings.push(`device ${key} of ${node} is not available`);
+    if (!isAttached) warnings.push(msg`device ${key} of ${node} is not available`);
   }
   return warnings;
 }

@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type AdoptedDrvm, DrvsError, msg } from '@drvs/contracts';
+import { type AdoptedDrvm, DrvsError, type Localizable, msg, textsFields } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
+import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -15,6 +16,7 @@ import { AGENT_CALL, describeCopy } from '../pool/stored-copy.js';
 import { abandonOrphans, requireNothingUnderWay } from '../slice-changes/change-records.js';
 import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../specs/container-spec.js';
 import { rollBackAdoptedMove } from './adopted-move.js';
+import { resumeAdoptedResize } from './adopted-resize.js';
 import { type Candidate, planAdoption } from './adoption-plan.js';
 import { type Adoption, writeAdoption } from './adoption-writes.js';
 import { CopyVerdicts } from './copy-verdicts.js';
@@ -44,6 +46,7 @@ export class AdoptionService {
     private readonly links: AgentLinks,
     private readonly secrets: SecretBox,
     private readonly verdicts: CopyVerdicts,
+    private readonly operations: OperationsService,
   ) {}
 
   async adopt(actor: Actor, reference: string, request: AdoptionRequest): Promise<AdoptedDrvm> {
@@ -66,12 +69,16 @@ export class AdoptionService {
     const parked: Adoption['parked'] = [];
     const { slices: parkedSlices, unknownGiB } = parkedSlicesIn(plan, recorded);
     for (const slice of parkedSlices) {
-      const node = await this.database.unrestricted.node.findUnique({
-        where: { name: slice.nodeName },
-        select: { id: true },
-      });
+      const node = await this.#node(slice.nodeName);
       if (node) parked.push({ ...slice, nodeId: node.id });
       else away.push(slice.nodeName);
+    }
+    const resize: Adoption['resize'] = [];
+    for (const change of plan.latest?.definition?.resize ?? []) {
+      const node = await this.#node(change.node);
+      if (away.includes(change.node)) continue;
+      if (node) resize.push({ ...change, nodeId: node.id });
+      else if (change.kind === 'add') away.push(change.node);
     }
     if (away.length > 0 && !request.partial) {
       throw new DrvsError(
@@ -98,7 +105,17 @@ export class AdoptionService {
       ({ nodeId, sliceIndex }) =>
         !kept.some((slice) => slice.nodeId === nodeId && slice.index === sliceIndex),
     );
-    const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped, parked, leftovers };
+    const adoption = {
+      ...plan,
+      drvmId,
+      name,
+      tenantId: tenant.id,
+      recorded,
+      wiped,
+      parked,
+      resize,
+      leftovers,
+    };
     const warnings = await this.database
       .system((tx) => this.#write(tx, actor, adoption))
       .catch((error: unknown) => {
@@ -114,11 +131,16 @@ export class AdoptionService {
       });
     const drvm = (await findSpecifiedDrvm(this.database.unrestricted, drvmId))!;
     warnings.push(
-      ...away.map((node) => `its slice on ${node} was left out`),
-      ...(unknownGiB > 0 ? [`slices with ${unknownGiB} GiB of disk were left out`] : []),
+      ...away.map((node) => msg`its slice on ${node} was left out`),
+      ...(unknownGiB > 0 ? [msg`slices with ${unknownGiB} GiB of disk were left out`] : []),
       ...(await this.#pushSpecs(drvm)),
     );
-    return { drvmId, name, tenant: tenant.name, nodes: drvm.slices.map(({ node }) => node.name), warnings };
+    const nodes = drvm.slices.flatMap(({ node, leaving }) => (leaving ? [] : node.name));
+    return { drvmId, name, tenant: tenant.name, nodes, ...textsFields('warning', warnings) };
+  }
+
+  #node(name: string): Promise<{ id: string } | null> {
+    return this.database.unrestricted.node.findUnique({ where: { name }, select: { id: true } });
   }
 
   /** Before the node with its files had reported, reconciliation may have begun to start the DRVM where it once was. */
@@ -142,10 +164,7 @@ export class AdoptionService {
     const fileless: Adoption['leftovers'] = [];
     const names = new Set(nodes);
     for (const node of names) {
-      const row = await this.database.unrestricted.node.findUnique({
-        where: { name: node },
-        select: { id: true },
-      });
+      const row = await this.#node(node);
       const agent = row && (await this.links.reach(row.id, node).catch(() => null));
       const copy = agent ? await describeCopy(agent, drvmId) : undefined;
       if (!row || copy === undefined) continue;
@@ -200,7 +219,7 @@ export class AdoptionService {
     });
   }
 
-  async #write(tx: Transaction, actor: Actor, adoption: Adoption): Promise<string[]> {
+  async #write(tx: Transaction, actor: Actor, adoption: Adoption): Promise<Localizable[]> {
     const { drvmId, name, tenantId, recorded, members } = adoption;
     await tx.$queryRaw`SELECT 1 FROM quarantined_copy WHERE drvm_id = ${drvmId}::uuid ORDER BY node_id FOR UPDATE`;
     const [now] = await tx.$queryRaw<
@@ -220,6 +239,8 @@ export class AdoptionService {
     await requireFreeNumber(tx, adoption);
     const warnings = await writeAdoption(tx, this.secrets, adoption);
     warnings.push(...(await rollBackAdoptedMove(tx, adoption, actorLabel(actor))));
+    if (await resumeAdoptedResize(tx, this.operations, actor, adoption))
+      warnings.push(msg`its unfinished resize is being completed`);
     await this.audit.append(tx, actor, 'quarantine.adopt', `drvm/${name}`, tenantId, {
       drvmId,
       nodes: members.map(({ node }) => node),
@@ -228,15 +249,17 @@ export class AdoptionService {
   }
 
   /** A container whose certificate is no longer trusted is stopped, so that reconciliation starts it with a new one. */
-  async #pushSpecs(drvm: SpecifiedDrvm): Promise<string[]> {
-    const warnings: string[] = [];
-    for (const { nodeId, node, index, certificate } of drvm.slices.filter(isPresent)) {
+  async #pushSpecs(drvm: SpecifiedDrvm): Promise<Localizable[]> {
+    const warnings: Localizable[] = [];
+    for (const { nodeId, node, index, host, certificate } of drvm.slices.filter(isPresent)) {
+      // A resumed resize starts or removes a slice that has no container.
+      if (host === null) continue;
       try {
         const agent = await this.links.reach(nodeId, node.name);
         if (certificate === null) await agent.call('drvm.stop', { drvmId: drvm.id }, AGENT_CALL);
         else await agent.call('drvm.update', specOf(drvm, index), AGENT_CALL);
       } catch (error) {
-        warnings.push(`${node.name} gets its spec later: ${(error as Error).message}`);
+        warnings.push(msg`${node.name} gets its spec later: ${DrvsError.from(error).texts.message}`);
       }
     }
     return warnings;

@@ -146,7 +146,13 @@ function configurationOf(spec: ContainerSpec): unknown {
     JSON.stringify({
       ...spec,
       peers,
-      definition: { parked: [], ...spec.definition, shares: undefined, incoming: undefined },
+      definition: {
+        parked: [],
+        ...spec.definition,
+        shares: undefined,
+        incoming: undefined,
+        resize: undefined,
+      },
       generation: 0,
       home: 0,
       homeEpoch: 0,

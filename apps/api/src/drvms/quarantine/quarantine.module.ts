@@ -1,4 +1,5 @@
 import { Module } from '@nestjs/common';
+import { OperationsModule } from '../../operations/operations.module.js';
 import { DrvmStateModule } from '../conditions/drvm-state.module.js';
 import { AdoptionService } from './adoption.service.js';
 import { CopyReview } from './copy-review.js';
@@ -11,7 +12,7 @@ import { SpecHistory } from './spec-history.js';
 
 /** What nodes hold and the database cannot account for. */
 @Module({
-  imports: [DrvmStateModule],
+  imports: [DrvmStateModule, OperationsModule],
   controllers: [QuarantineController, RecoveryController],
   providers: [AdoptionService, CopyReview, CopyVerdicts, QuarantineService, RecoveryService, SpecHistory],
   exports: [AdoptionService, CopyReview, CopyVerdicts, QuarantineService, RecoveryService],

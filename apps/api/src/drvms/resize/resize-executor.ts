@@ -1,4 +1,4 @@
-import { type OperationKind, type ResourceAmounts, textsFields } from '@drvs/contracts';
+import { type OperationKind, type ResizeChange, type ResourceAmounts, textsFields } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -10,6 +10,7 @@ import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { RoomClaims } from '../drain/room-claims.js';
+import { changesOf } from '../model/resize-changes.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { ContainerWork, type SliceChangeOptions } from '../slice-changes/container-work.js';
 import { SliceChanges } from '../slice-changes/slice-changes.js';
@@ -18,7 +19,6 @@ import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../specs/contain
 import { GROW_TIMEOUT_MS, growGuestDisks, growGuests } from './guest-resize.js';
 import { PrimaryLife, primaryLossSince } from './primary-loss.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
-import { changesOf, type ResizeChange } from './resize-work.js';
 
 /** Time for giving one change back. */
 const UNDO_MS = 120_000;
@@ -123,6 +123,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
           if (change.kind === 'remove') await sliceRepository.remove(tx, { id: change.sliceId });
         }
         await drvmRepository.revise(tx, drvmId);
+        await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
       },
       loss,
       result: {
@@ -179,6 +180,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
         if (change.kind === 'add')
           await sliceRepository.remove(tx, { id: change.sliceId, certificate: null });
       }
+      await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
     };
   }
 

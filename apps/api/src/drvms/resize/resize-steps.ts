@@ -1,6 +1,5 @@
-import { type Localizable, msg } from '@drvs/contracts';
+import { type Localizable, msg, type ResizeChange } from '@drvs/contracts';
 import type { PlannedStep } from '../../operations/operation-plan.js';
-import type { ResizeChange } from './resize-work.js';
 
 export const DEADLINE_MS = {
   resize: 300_000,

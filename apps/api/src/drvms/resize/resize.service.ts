@@ -8,6 +8,7 @@ import {
   type PlanView,
   type ProcessRow,
   RESOURCE_CLASSES,
+  type ResizeChange,
   type ResourceAmounts,
   TASK_HEADROOM_MIB,
 } from '@drvs/contracts';
@@ -58,7 +59,6 @@ import {
 import { requireRoomToResume } from './guest-resize.js';
 import { primaryLifeOf } from './primary-loss.js';
 import { type ResizeDrvm, totalsOf } from './resize-request.js';
-import type { ResizeChange } from './resize-work.js';
 
 const LIST_TIMEOUT_MS = 10_000;
 const MIB = 1_048_576;

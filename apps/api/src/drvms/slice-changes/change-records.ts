@@ -1,4 +1,4 @@
-import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, type ResizeChange, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -7,7 +7,7 @@ import { operationRepository } from '../../operations/operation.repository.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
-import { SliceMove } from '../drain/slice-move.js';
+import { NOTHING_MOVED, SliceMove } from '../drain/slice-move.js';
 import type { SliceTerms } from '../specs/container-spec.js';
 
 export type SliceChangeKind = 'resize' | 'add' | 'remove' | 'move' | 'rebuild';
@@ -219,6 +219,25 @@ export async function recordOrphan(
 ): Promise<void> {
   const details = JSON.parse(JSON.stringify(change.details));
   await tx.sliceChange.create({ data: { ...change, fingerprint: 'adopted', details } });
+}
+
+/** Records that an operation has already added or removed a slice, so that its step is not repeated and can be undone. */
+export async function recordDone(
+  tx: Transaction,
+  drvmId: string,
+  operationId: string,
+  { kind, sliceId, nodeId }: ResizeChange,
+): Promise<void> {
+  const change = {
+    kind,
+    drvmId,
+    operationId,
+    fingerprint: `${kind} ${nodeId}`,
+    details: { sliceId, nodeId },
+  };
+  await tx.sliceChange.create({
+    data: { ...change, stage: 'taken', outcome: 'done', result: NOTHING_MOVED, endedAt: new Date() },
+  });
 }
 
 /** @throws DrvsError OperationUnderWay */

@@ -31,6 +31,7 @@ import { environmentSpecOf, WITH_CURRENT_VERSION } from '../model/drvm-environme
 import { digestOf } from '../model/drvm-image.js';
 import { recordedOwnerId } from '../model/drvm-owner.js';
 import { recordedShareOf, WITH_GROUP } from '../model/recorded-shares.js';
+import { UNFINISHED_RESIZE, unfinishedChangesOf } from '../model/resize-changes.js';
 import { vmSpecOf } from '../model/vm-spec.js';
 
 const MAX_NAME = 64;
@@ -84,6 +85,7 @@ export const WITH_SPEC = {
     },
     orderBy: { id: 'asc' },
   },
+  operations: UNFINISHED_RESIZE,
   shares: WITH_GROUP,
   users: {
     where: { leftAt: { not: null } },
@@ -163,6 +165,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       deviceKeys: deviceKeysOn(drvm, own.nodeId),
       parked: parkedSlicesOf(drvm, index),
       ...(own.incoming !== null && { incoming: own.incoming as IncomingMove }),
+      ...(drvm.operations.length > 0 && { resize: drvm.operations.flatMap(unfinishedChangesOf) }),
       ...drainSuspensionOf(drvm),
       ...((drvm.isPrivate || drvm.shares.length > 0) && { shares: drvm.shares.map(recordedShareOf) }),
     },

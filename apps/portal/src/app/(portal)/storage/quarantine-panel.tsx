@@ -6,6 +6,7 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
 import { AdoptQuarantinedMutation, PurgeQuarantinedMutation, QuarantineQuery } from '@/graphql/storage';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
@@ -29,6 +30,7 @@ export function QuarantinePanel(): ReactNode {
   const tActions = useTranslations('nodeActions');
   const tNew = useTranslations('newDrvm');
   const moment = useMoment();
+  const translate = useErrorText();
   const { data, error, refresh } = usePolledQuery({ query: QuarantineQuery }, REFRESH_MS);
   const [asked, setAsked] = useState<{ action: 'adopt' | 'purge'; copy: Copy }>();
   const [, adopt] = useMutation(AdoptQuarantinedMutation);
@@ -44,7 +46,8 @@ export function QuarantinePanel(): ReactNode {
       tenant: text('tenant') || null,
       partial: isChecked('partial'),
     });
-    for (const warning of response.data?.adoptQuarantined.warnings ?? []) notifyWarning(warning);
+    const { warnings, warningTexts } = response.data?.adoptQuarantined ?? {};
+    for (const warning of warningTexts ?? warnings ?? []) notifyWarning(translate(warning));
     return response;
   };
   return (
