@@ -278,7 +278,9 @@ const ONCE_FAILED = [
   ['merging', 'a restore of an earlier database'],
   ['merging', 'a resize'],
   ['resizing', 'a restore of an earlier database'],
+  ['resizing', 'a restore of the database of that moment'],
   ['shrinking', 'a restore of an earlier database'],
+  ['shrinking', "the loss of the primary's node"],
   ['lent', 'a restore of the database of that moment'],
 ];
 const others = ALL.filter((pair) => !ONCE_FAILED.some((each) => String(each) === String(pair)));

@@ -119,6 +119,11 @@ export class ChangeRecords {
     });
   }
 
+  /** @throws DrvsError StateConflict for a change of a restored database whose nodes have gone on since */
+  requireCurrent({ drvmId }: ChangeRecord): Promise<void> {
+    return requireNotQuarantined(this.database.unrestricted, drvmId);
+  }
+
   async open(operationId: string): Promise<ChangeRecord[]> {
     return this.#findOpen({ operationId });
   }

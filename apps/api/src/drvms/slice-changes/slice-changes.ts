@@ -490,7 +490,11 @@ export class SliceChanges {
     return compensating(
       options,
       ROLLBACK_MS,
-      () => retry(CHANGE_RETRY, forward, (withinMs) => work({ ...forward, withinMs })),
+      () =>
+        retry(CHANGE_RETRY, forward, async (withinMs) => {
+          await this.records.requireCurrent(record);
+          return work({ ...forward, withinMs });
+        }),
       (own) =>
         this.#compensate(record, own).catch((error: Error) => {
           own.signal.throwIfAborted();

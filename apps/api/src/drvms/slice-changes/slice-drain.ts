@@ -79,10 +79,7 @@ export class SliceDrain {
   }
 
   async #targets(drvm: SpecifiedDrvm, source: Slices[number], heirId: string | undefined): Promise<Slices> {
-    const targets = drvm.slices.filter(
-      ({ id, leaving, certificate }) =>
-        id !== source.id && !leaving && certificate !== null && (heirId === undefined || id === heirId),
-    );
+    const targets = receiversOf(drvm, source.id).filter(({ id }) => heirId === undefined || id === heirId);
     const suited = await this.work.suitedTo(drvm, source.nodeId, targets);
     // Without a suited target, the refusal of another says why.
     return suited.length > 0 ? suited : targets;
@@ -134,9 +131,7 @@ export class SliceDrain {
     const source = drvm.slices.find(({ id }) => id === sliceId);
     if (source?.index !== drvm.homeIndex) return;
     const details = record.details;
-    const others = drvm.slices.filter(
-      ({ id, leaving, certificate }) => id !== sliceId && !leaving && certificate !== null,
-    );
+    const others = receiversOf(drvm, sliceId);
     const target =
       others.find(({ id }) => id === successorIdOf(details)) ??
       others.sort((a, b) => b.heldDiskGiB - a.heldDiskGiB || b.heldMemoryMiB - a.heldMemoryMiB)[0];
@@ -177,6 +172,13 @@ export class SliceDrain {
     });
   }
 }
+
+/** The slices that can take what leaves the slice `sourceId`. */
+const receiversOf = (drvm: SpecifiedDrvm, sourceId: string): Slices =>
+  drvm.slices.filter(
+    (slice) =>
+      slice.id !== sourceId && !slice.leaving && slice.certificate !== null && !isEvicted(drvm, slice),
+  );
 
 const cannotLeave = ({ pid, node }: ProcessRow, reason: string): DrvsError =>
   new DrvsError('MigrationFailed', msg`process ${pid} cannot leave ${node}: ${reason}`, {
