@@ -16,7 +16,8 @@ import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { z } from 'zod';
 import { fromZod, toDrvsError, toProblem } from '../../apps/api/src/platform/http/problem.filter.js';
-import { errorTexts } from '../support/error-texts.js';
+import { errorTexts, untaggedByType } from '../support/error-texts.js';
+import { labTest } from '../support/lab.js';
 
 const read = (path: string) =>
   JSON.parse(readFileSync(join(import.meta.dirname, '../../apps/portal/src', path), 'utf8'));
@@ -60,6 +61,14 @@ describe('Errors in Spanish', () => {
     const withValues = Object.keys(parts).filter((id) => id.includes('{0}') && !fromZodItself.test(id));
     expect([...Object.keys(errors), ...withValues].filter((id) => !ids.has(id))).toEqual([]);
   });
+
+  labTest(
+    'have a translation of each literal that the types show to be a message',
+    () => {
+      expect(untaggedByType().filter(({ id, hasValues }) => hasValues || !catalog.has(id))).toEqual([]);
+    },
+    300_000,
+  );
 
   it('use no value that their message lacks', () => {
     const isWrong = ([id, spanish]) =>

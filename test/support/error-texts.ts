@@ -156,3 +156,36 @@ export function errorTexts(): Record<'ids' | 'untagged', Map<string, string>> {
   }
   return found;
 }
+
+/** Texts that the portal does not show: it words a placement's refusal from its details, and the others are for programs or logs. */
+const NOT_SHOWN =
+  /policy\/src\/(placement\/refusal|plan\/cluster-state)|contracts\/src\/(rpc|localizable)|apps\/cli\//;
+
+/**
+ * Asks the type checker, which takes half a minute, for the literals that become a `Localizable` without the `msg` tag.
+ * Those of errors are left to `errorTexts`.
+ */
+export function untaggedByType(): { id: string; hasValues: boolean; path: string }[] {
+  const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile);
+  const { fileNames, options } = ts.parseJsonConfigFileContent(config, ts.sys, ROOT);
+  const program = ts.createProgram(fileNames, options);
+  const checker = program.getTypeChecker();
+  const isLocalizable = (type?: ts.Type) =>
+    type?.isUnion() && type.types.some(({ aliasSymbol }) => aliasSymbol?.name === 'MessageDescriptor');
+  const isError = (node: ts.Node) => ts.isNewExpression(node) && node.expression.getText().endsWith('Error');
+  const found: ReturnType<typeof untaggedByType> = [];
+  for (const path of fileNames.filter((name) => !NOT_SOURCE.test(name) && !NOT_SHOWN.test(name))) {
+    const visit = (node: ts.Node): void => {
+      const hasValues = ts.isTemplateExpression(node);
+      if ((hasValues || ts.isStringLiteralLike(node)) && !ts.isTaggedTemplateExpression(node.parent)) {
+        const id = idOf(node);
+        const hasWords = (hasValues ? /\b[a-z]{2}/ : /[a-z] [a-z]/i).test(id);
+        if (hasWords && isLocalizable(checker.getContextualType(node)) && !ts.findAncestor(node, isError))
+          found.push({ id, hasValues, path });
+      }
+      ts.forEachChild(node, visit);
+    };
+    visit(program.getSourceFile(path)!);
+  }
+  return found;
+}

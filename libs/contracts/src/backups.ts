@@ -181,7 +181,7 @@ export const ArchiveMethods = {
   'archive.commitImport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     params: Session,
-    result: z.object({ warnings: z.array(z.string()).optional() }),
+    result: z.object({ warnings: z.array(z.string()).optional(), ...WARNING_TEXTS }),
   },
 } as const satisfies ContainerContracts;
 

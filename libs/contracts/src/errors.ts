@@ -105,6 +105,9 @@ export class DrvsError extends Error {
   }
 }
 
+/** The message of anything that was thrown, for use inside another message. */
+export const messageOf = (thrown: unknown): Localizable => DrvsError.from(thrown).texts.message;
+
 /** The result of a synchronous `read`, or `fallback` if it throws for any reason. */
 export function valueOr<T>(read: () => T, fallback: T): T {
   try {

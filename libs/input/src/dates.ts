@@ -127,7 +127,7 @@ function dayOf(date: string, text: string): Day {
     'AmbiguousTime',
     text,
     msg`is ambiguous: it can mean ${inWords(first, second)} or ${inWords(second, first)}`,
-    `Write ${year}-${two(second)}-${two(first)} or ${year}-${two(first)}-${two(second)}.`,
+    msg`Write ${year}-${two(second)}-${two(first)} or ${year}-${two(first)}-${two(second)}.`,
   );
 }
 

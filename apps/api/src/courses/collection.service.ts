@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { type CollectionView, DrvsError } from '@drvs/contracts';
+import { type CollectionView, messageOf, msg } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { type ZipEntry, zipStream } from '../drvms/files/zip.js';
@@ -111,7 +111,7 @@ async function* readable(folder: WorkFolder, call: Call, entry: WorkEntry): Asyn
       yield piece;
     }
   } catch (error) {
-    folder.problems.unshift(`${entry.path} is incomplete: ${DrvsError.from(error).message}`);
+    folder.problems.unshift(msg`${entry.path} is incomplete: ${messageOf(error)}`);
   }
   folder.count(entry, hash.digest('hex'));
 }

@@ -65,7 +65,7 @@ export class WorkFolder {
     for await (const { entry, ...rest } of this.#tree(call)) {
       const { path: name, kind, size, mode, modifiedMs } = entry;
       if (++count > this.maxEntries)
-        return void this.problems.unshift(`only the first ${this.maxEntries} entries were collected`);
+        return void this.problems.unshift(msg`only the first ${this.maxEntries} entries were collected`);
       if (kind === 'file' || kind === 'directory')
         yield {
           ...rest,
@@ -76,7 +76,9 @@ export class WorkFolder {
           mode: kind === 'directory' || mode & 0o100 ? 0o755 : 0o644,
         };
       else
-        this.problems.push(`${name} is a ${kind === 'symlink' ? 'link' : 'special file'} and was left out`);
+        this.problems.push(
+          msg`${name} is a ${kind === 'symlink' ? 'link' : 'special file'} and was left out`,
+        );
     }
   }
 

@@ -1,4 +1,12 @@
-import { DrvsError, msg, type OperationLogPage } from '@drvs/contracts';
+import {
+  DrvsError,
+  descriptorOf,
+  type Localizable,
+  msg,
+  type OperationLogPage,
+  reviveMessage,
+  shortened,
+} from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -20,13 +28,13 @@ export interface LogLine {
   position: number | null;
   level: 'info' | 'warn' | 'error';
   text: string;
+  message?: Localizable;
 }
 
-export const logLine = (position: number | null, level: LogLine['level'], text: string): LogLine => ({
-  position,
-  level,
-  text: text.length > MAX_LINE_CHARACTERS ? `${text.slice(0, MAX_LINE_CHARACTERS - 1)}…` : text,
-});
+export function logLine(position: number | null, level: LogLine['level'], whole: Localizable): LogLine {
+  const text = shortened(whole, MAX_LINE_CHARACTERS);
+  return { position, level, text: String(text), message: descriptorOf(text) };
+}
 
 /** What operations did, line by line. */
 @Injectable()
@@ -79,12 +87,13 @@ export class OperationLogs {
       const names = new Map(operation.steps.map(({ position, name }) => [position, name]));
       const rows = operation.logs.slice(0, limit);
       return {
-        items: rows.map(({ id: number, at, position, level, text }) => ({
+        items: rows.map(({ id: number, at, position, level, text, message }) => ({
           id: String(number),
           at: at.toISOString(),
           step: position === null ? null : (names.get(position) ?? null),
           level: level as LogLine['level'],
           text,
+          message: descriptorOf(reviveMessage(text, message)),
         })),
         nextCursor: encodeCursor(String(rows.at(-1)?.id ?? after)),
         ended: hasEnded(operation.state) && operation.logs.length <= limit,

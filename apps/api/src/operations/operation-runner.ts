@@ -1,4 +1,12 @@
-import { DrvsError, type ErrorBody, msg, type OperationKind, type OperationState } from '@drvs/contracts';
+import {
+  DrvsError,
+  type ErrorBody,
+  type Localizable,
+  msg,
+  type OperationKind,
+  type OperationState,
+  textFields,
+} from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
@@ -86,8 +94,8 @@ export class OperationRunner {
     this.#logger.log(`running ${row.kind} of ${row.subject} (${row.id})`);
     try {
       if (row._count.logs === 0) {
-        const until = row.deadlineAt ? `, deadline ${row.deadlineAt.toISOString()}` : '';
-        run.note(null, 'info', `${row.kind} of ${row.subject}, requested by ${row.requestedBy}${until}`);
+        const until = row.deadlineAt ? msg`, deadline ${row.deadlineAt.toISOString()}` : '';
+        run.note(null, 'info', msg`${row.kind} of ${row.subject}, requested by ${row.requestedBy}${until}`);
       } else {
         run.note(null, 'warn', 'resumed after an interruption');
       }
@@ -106,7 +114,7 @@ export class OperationRunner {
     } catch (thrown) {
       if (run.isShuttingDown) throw new ShuttingDown('the process is shutting down', { cause: thrown });
       const error = run.isLate(thrown) ? deadlinePassed(run.row.deadlineAt!, thrown) : DrvsError.from(thrown);
-      run.note(null, 'error', `${error.message} (${error.code})`);
+      run.note(null, 'error', withCode(error));
       this.#logger.warn(
         `${run.row.kind} of ${run.row.subject} (${run.row.id}): ${error.code}: ${error.message}`,
       );
@@ -144,7 +152,7 @@ export class OperationRunner {
       await undone?.(tx);
       await closing?.settle(tx);
       if (!undone) await run.restoreWantedState(tx);
-      await run.noteIn(tx, null, state === 'failed' ? 'error' : 'info', `ended: ${state}`);
+      await run.noteIn(tx, null, state === 'failed' ? 'error' : 'info', msg`ended: ${state}`);
       await recordEvent(tx, {
         ...run.about,
         kind: `operation.${state}`,
@@ -209,12 +217,12 @@ class OperationRun {
   }
 
   /** Written within a moment, or with what is written next. */
-  note(position: number | null, level: LogLine['level'], text: string): void {
+  note(position: number | null, level: LogLine['level'], text: Localizable): void {
     if (this.#linesLeft <= 0) return;
     this.#linesLeft--;
     this.#lines.push(
       this.#linesLeft === 0
-        ? logLine(null, 'warn', `the log is truncated at ${MAX_LOG_LINES} lines`)
+        ? logLine(null, 'warn', msg`the log is truncated at ${MAX_LOG_LINES} lines`)
         : logLine(position, level, text),
     );
     this.#flushTimer ??= setTimeout(() => {
@@ -227,7 +235,7 @@ class OperationRun {
     tx: Transaction,
     position: number | null,
     level: LogLine['level'],
-    text: string,
+    text: Localizable,
   ): Promise<void> {
     this.note(position, level, text);
     await this.#writeLines(tx, this.#takeLines());
@@ -256,9 +264,9 @@ class OperationRun {
     if (lines.length === 0) return;
     await tx.$executeRaw`
       WITH lines AS (
-        INSERT INTO operation_log (operation_id, position, level, text)
-        SELECT ${this.row.id}::uuid, l.position, l.level, l.text
-        FROM jsonb_to_recordset(${JSON.stringify(lines)}::jsonb) AS l (position int, level text, text text)
+        INSERT INTO operation_log (operation_id, position, level, text, message)
+        SELECT ${this.row.id}::uuid, l.position, l.level, l.text, l.message
+        FROM jsonb_to_recordset(${JSON.stringify(lines)}::jsonb) AS l (position int, level text, text text, message jsonb)
         RETURNING 1
       ) SELECT pg_notify('drvs_operation', ${this.row.id}) FROM lines LIMIT 1`;
   }
@@ -362,9 +370,9 @@ class OperationRun {
     const limitMs = Math.min(this.#executor.deadlineMs(step), operationLeftMs());
     const ended = AbortSignal.any([signal, cancel]);
     ended.throwIfAborted();
-    const context = { ...this.#context, log: (text: string) => this.note(position, 'info', text) };
-    const onRetry = ({ message, code }: DrvsError, pauseMs: number): void =>
-      this.note(position, 'warn', `${message} (${code}); retrying in ${pauseMs / 1_000} s`);
+    const context = { ...this.#context, log: (text: Localizable) => this.note(position, 'info', text) };
+    const onRetry = (error: DrvsError, pauseMs: number): void =>
+      this.note(position, 'warn', msg`${withCode(error)}; retrying in ${pauseMs / 1_000} s`);
     try {
       await retry({ ...STEP_RETRY, onRetry }, { withinMs: limitMs, signal: ended }, async (withinMs) => {
         await this.#begin(step);
@@ -388,7 +396,7 @@ class OperationRun {
     this.#attempts[position] = this.#attempts[position]! + 1;
     this.#states[position] = 'running';
     const attempt = this.#attempts[position]!;
-    this.note(position, 'info', attempt === 1 ? 'started' : `started, attempt ${attempt}`);
+    this.note(position, 'info', attempt === 1 ? msg`started` : msg`started, attempt ${attempt}`);
     await operationRepository.updateStep(this.database.unrestricted, this.row.id, position, {
       state: 'running',
       startedAt: this.row.steps[position]?.startedAt ?? new Date(),
@@ -403,13 +411,17 @@ class OperationRun {
     this.#states[position] = state;
     this.#outputs[position] = outcome.output ?? null;
     const isLast = position === this.plan.length - 1;
-    this.note(position, 'info', outcome.skipped === undefined ? 'done' : `nothing to do: ${outcome.skipped}`);
+    this.note(
+      position,
+      'info',
+      outcome.skipped === undefined ? msg`done` : msg`nothing to do: ${outcome.skipped}`,
+    );
     const lines = this.#takeLines();
     await this.database.system(async (tx) => {
       await operationRepository.updateStep(tx, this.row.id, position, {
         state,
         endedAt: new Date(),
-        error: outcome.skipped ?? null,
+        ...(outcome.skipped === undefined ? { error: null } : textFields('error', outcome.skipped)),
         output: (outcome.output ?? Prisma.DbNull) as Prisma.InputJsonValue,
       });
       await this.#writeLines(tx, lines);
@@ -424,8 +436,8 @@ class OperationRun {
     const { id, kind, subject } = this.row;
     const loss = (await lossOf(tx, id)) ?? known;
     const state = loss ? 'failed' : 'succeeded';
-    if (loss) this.note(null, 'error', `${loss.message} (${loss.code})`);
-    await this.noteIn(tx, null, loss ? 'error' : 'info', `ended: ${state}`);
+    if (loss) this.note(null, 'error', withCode(loss));
+    await this.noteIn(tx, null, loss ? 'error' : 'info', msg`ended: ${state}`);
     await operationRepository.transition(tx, id, state, {
       progress: 1,
       endedAt: new Date(),
@@ -444,7 +456,7 @@ class OperationRun {
 
   async #fail({ position }: PlannedStep, error: DrvsError): Promise<void> {
     this.#states[position] = 'failed';
-    this.note(position, 'error', `${error.message} (${error.code})`);
+    this.note(position, 'error', withCode(error));
     await operationRepository.updateStep(this.database.unrestricted, this.row.id, position, {
       state: 'failed',
       endedAt: new Date(),
@@ -488,6 +500,8 @@ class OperationRun {
     }
   }
 }
+
+const withCode = ({ texts, code }: DrvsError): Localizable => msg`${texts.message} (${code})`;
 
 function slicesOf(row: OperationRow): OperationContext['slices'] {
   return (row.drvm?.slices ?? []).filter(isPresent).map(({ id, node, index }) => ({

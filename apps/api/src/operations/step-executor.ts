@@ -1,4 +1,4 @@
-import type { DrvsError, OperationKind } from '@drvs/contracts';
+import { type DrvsError, type Localizable, type OperationKind } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 import type { NodeJobOptions } from '../platform/background-jobs/node-jobs.js';
 import type { Transaction } from '../platform/database/database.js';
@@ -16,12 +16,12 @@ export interface OperationContext {
   /** What an earlier step of this operation left; `sliceIndex` null for steps that are not about one slice. */
   outputOf(action: string, sliceIndex: number | null): unknown;
   /** Adds a line about this step to the operation's log. */
-  log(text: string): void;
+  log(text: Localizable): void;
 }
 
 export interface StepOutcome {
   /** Why there was nothing to do; the step then counts as skipped. */
-  skipped?: string;
+  skipped?: Localizable;
   /** What later steps, or the same one done again, need. */
   output?: Prisma.InputJsonValue;
   /** Runs in the transaction that ends the step. */

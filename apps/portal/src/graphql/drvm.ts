@@ -83,6 +83,7 @@ export const DrvmQuery = graphql(`
       protection {
         reason
         detail
+        detailText
       }
       slices {
         id

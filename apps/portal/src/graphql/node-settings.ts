@@ -98,6 +98,7 @@ export const TestNodePowerMutation = graphql(`
     testNodePower(node: $node) {
       power
       detail
+      detailText
       milliseconds
     }
   }

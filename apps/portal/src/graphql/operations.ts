@@ -96,6 +96,7 @@ export const OperationLogQuery = graphql(`
     operationLog(id: $id, after: $after, first: $first) {
       lines {
         text
+        message
       }
       nextCursor
       ended

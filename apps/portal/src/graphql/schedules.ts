@@ -15,6 +15,7 @@ export const SchedulesQuery = graphql(`
         lastRunAt
         lastOutcome
         lastDetail
+        lastDetailText
       }
     }
   }

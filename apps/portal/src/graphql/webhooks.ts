@@ -15,6 +15,7 @@ export const WebhooksQuery = graphql(`
         dead
         lastSuccessAt
         lastError
+        lastErrorText
       }
     }
   }
@@ -44,6 +45,7 @@ export const TestWebhookMutation = graphql(`
       delivered
       status
       error
+      errorText
       milliseconds
     }
   }

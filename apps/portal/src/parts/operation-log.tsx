@@ -1,9 +1,11 @@
 'use client';
+import type { Localizable } from '@drvs/contracts/localizable';
 import { Code } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { useClient } from 'urql';
 import { OperationLogQuery } from '@/graphql/operations';
+import { useErrorText } from '@/i18n/use-error-text';
 
 const POLL_MS = 1_000;
 const PAGE_LINES = 500;
@@ -13,8 +15,9 @@ const MAX_LINES = 2_000;
 export function OperationLog({ id }: { id: string }): ReactNode {
   const t = useTranslations('operation');
   const client = useClient();
+  const translate = useErrorText();
   const box = useRef<HTMLElement>(null);
-  const [lines, setLines] = useState<string[]>([]);
+  const [lines, setLines] = useState<Localizable[]>([]);
   useEffect(() => {
     let isCurrent = true;
     const read = async (after: string | null): Promise<void> => {
@@ -27,7 +30,9 @@ export function OperationLog({ id }: { id: string }): ReactNode {
       const log = data?.operationLog;
       if (!isCurrent) return;
       if (log?.lines.length)
-        setLines((before) => [...before, ...log.lines.map(({ text }) => text)].slice(-MAX_LINES));
+        setLines((before) =>
+          [...before, ...log.lines.map(({ text, message }) => message ?? text)].slice(-MAX_LINES),
+        );
       if (!log?.ended)
         setTimeout(read, log?.lines.length === PAGE_LINES ? 0 : POLL_MS, log?.nextCursor ?? after);
     };
@@ -51,7 +56,7 @@ export function OperationLog({ id }: { id: string }): ReactNode {
       fz="xs"
       style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}
     >
-      {lines.join('\n')}
+      {lines.map(translate).join('\n')}
     </Code>
   );
 }

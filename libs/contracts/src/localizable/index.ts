@@ -46,6 +46,10 @@ export function replaceValue(text: Localizable, from: string, to: string): Local
   );
 }
 
+/** A text that is too long is cut off, and stays in English. */
+export const shortened = (text: Localizable, maxLength: number): Localizable =>
+  String(text).length > maxLength ? `${String(text).slice(0, maxLength - 1)}…` : text;
+
 /** Restores a message that was sent or stored beside its English text. The English text wins if the two differ. */
 export function reviveMessage(english: string, sent: unknown): Localizable {
   if (typeof sent !== 'object' || sent === null) return english;

@@ -12,6 +12,7 @@ export const Protection = z
       .nullable()
       .describe('Null when it is protected'),
     detail: z.string().describe('The cause and the remedy; empty when it is protected'),
+    detailText: LocalizableView.optional().describe('The detail, for translation'),
   })
   .describe('Whether the DRVM would currently survive the loss of any one of its nodes');
 export type Protection = z.infer<typeof Protection>;

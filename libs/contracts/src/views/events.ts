@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { Timestamp } from './common.js';
+import { LocalizableView, Timestamp } from './common.js';
 
 export const EventView = z.object({
   id: z.string(),
@@ -28,6 +28,7 @@ export const WebhookView = z.object({
   failures: z.int().describe('Failed attempts since the last success'),
   lastSuccessAt: Timestamp.nullable(),
   lastError: z.string().nullable(),
+  lastErrorText: LocalizableView.optional().describe('The last error, for translation'),
   createdBy: z.string(),
   createdAt: Timestamp,
 });
@@ -54,6 +55,7 @@ export const WebhookTestView = z.object({
   delivered: z.boolean(),
   status: z.int().nullable(),
   error: z.string().nullable(),
+  errorText: LocalizableView.optional().describe('The error, for translation'),
   milliseconds: z.number(),
 });
 export type WebhookTestView = z.infer<typeof WebhookTestView>;

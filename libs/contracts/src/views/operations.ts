@@ -55,6 +55,7 @@ export const OperationLogView = z.object({
   step: z.string().nullable().describe('Null for a line about the whole operation'),
   level: z.enum(['info', 'warn', 'error']),
   text: z.string(),
+  message: LocalizableView.optional().describe('The text, for translation'),
 });
 export type OperationLogView = z.infer<typeof OperationLogView>;
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { Timestamp } from './common.js';
+import { LocalizableView, Timestamp } from './common.js';
 import { PLANNER_KINDS, PLANNER_MODES } from './enumerations.js';
 
 export const PlannerWindow = z
@@ -54,6 +54,7 @@ export const ScheduleView = z
     lastRunAt: Timestamp.nullable(),
     lastOutcome: z.enum(['started', 'nothing-to-do', 'refused', 'missed']).nullable(),
     lastDetail: z.string(),
+    lastDetailText: LocalizableView.optional().describe('The last detail, for translation'),
     lastOperation: z.string().nullable(),
     createdBy: z.string(),
     createdAt: Timestamp,

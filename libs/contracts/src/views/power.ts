@@ -43,6 +43,7 @@ export const PowerReadingView = z.object({
   power: z.enum(['on', 'off', 'unknown']),
   watts: z.number().nullable(),
   detail: z.string(),
+  detailText: LocalizableView.optional().describe('The detail, for translation'),
   milliseconds: z.int(),
 });
 export type PowerReadingView = z.infer<typeof PowerReadingView>;

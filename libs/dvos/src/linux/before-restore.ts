@@ -1,4 +1,5 @@
 /** What must be durable before a restore replaces `/home`: nothing that began with the former files may go on with the restored ones. */
+import { type Localizable, msg } from '@drvs/contracts';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { changeJobs } from './jobs/commands/job-control.js';
 import type { JobDeps } from './jobs/job-deps.js';
@@ -12,7 +13,7 @@ const DISCARDED = 'its checkpoint was discarded because /home was restored from 
 /** Holds all jobs, requeues the saved ones, and ends the tasks that wait in a checkpoint. @returns warnings */
 export async function prepareForRestore(
   deps: JobDeps & Parts<'table' | 'tasks'> & { runs: Runs },
-): Promise<string[]> {
+): Promise<Localizable[]> {
   const { jobs, table, tasks, runs } = deps;
   const saved = jobs.table.active().filter(({ run }) => run?.save?.checkpoints && !run.stop);
   const all = jobs.table.active().map((job) => ({ job }));
@@ -26,6 +27,9 @@ export async function prepareForRestore(
     if (queued?.checkpoint || checkpoints?.last) tasks.abort(task, DISCARDED);
   }
   await table.flush();
-  const outcome = '`scontrol release` runs them from their beginning, unless they may not be requeued';
-  return saved.length > 0 ? [`saved jobs that lost their checkpoints: ${saved.length} (${outcome})`] : [];
+  return saved.length > 0
+    ? [
+        msg`saved jobs that lost their checkpoints: ${saved.length} (\`scontrol release\` runs them from their beginning, unless they may not be requeued)`,
+      ]
+    : [];
 }

@@ -1,6 +1,6 @@
 /** The primary of a `linux` DRVM: the shared task system, with CRIU's moves and checkpoints, and the job queue. */
 
-import { taskAddress } from '@drvs/contracts';
+import { reviveMessages, taskAddress, textsFields } from '@drvs/contracts';
 import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod, Result } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
@@ -162,8 +162,8 @@ export class LinuxPrimary implements Primary {
       async 'archive.commitImport'(params, context) {
         const ofJobs = await prepareForRestore(withJobs);
         const committed = await archives['archive.commitImport'](params, context);
-        const { warnings = [] } = committed as Result<'archive.commitImport'>;
-        return { warnings: [...warnings, ...ofJobs] };
+        const { warnings, warningTexts } = committed as Result<'archive.commitImport'>;
+        return textsFields('warning', [...reviveMessages(warnings, warningTexts), ...ofJobs]);
       },
       'process.kill': async ({ pid, signal }) => {
         const sent = parts.tasks.kill(pid, signal);

@@ -1,4 +1,11 @@
-import { DrvsError, type ErrorCode, type OperationView } from '@drvs/contracts';
+import {
+  DrvsError,
+  type ErrorCode,
+  type Localizable,
+  msg,
+  type OperationView,
+  textsFields,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { BackupWork } from '../../drvms/lifecycle/backup-work.js';
 import { DrvmCreationService } from '../../drvms/lifecycle/drvm-creation.service.js';
@@ -20,8 +27,8 @@ type Definition = NonNullable<Manifest['drvm']>;
 const NO_ROOM: ErrorCode[] = ['InsufficientResources', 'QuotaExceeded'];
 const BINDING_NAMES: Record<string, string> = { affinity: 'affinities', antiAffinity: 'anti-affinities' };
 
-const notApplied = (setting: string, detail: string): string =>
-  `not restored from the backup: its ${setting} (${detail})`;
+const notApplied = (setting: string, detail: Localizable): Localizable =>
+  msg`not restored from the backup: its ${setting} (${detail})`;
 
 /** Creates a DRVM from a backup, with its image and its settings. Each setting that it does not get is a warning. */
 @Injectable()
@@ -65,7 +72,7 @@ export class RestoreAsNew {
     }
     const newImage =
       overrides.image === undefined ? await this.images.record(actor, tenant, manifest) : undefined;
-    const create = async (input: NewDrvm, more: string[]): Promise<OperationView> => {
+    const create = async (input: NewDrvm, more: Localizable[]): Promise<OperationView> => {
       const wantedBefore = input.onDemand ? 'stopped' : 'running';
       const all = [...warnings, ...more];
       const work: BackupWork = {
@@ -73,7 +80,7 @@ export class RestoreAsNew {
         withGrants,
         newImage,
         wantedBefore,
-        ...(all.length > 0 && { warnings: all }),
+        ...(all.length > 0 && textsFields('warning', all)),
       };
       return (await this.creation.create(actor, input, { work, owner })).operation;
     };
@@ -81,7 +88,7 @@ export class RestoreAsNew {
       if (Object.keys(bindings).length === 0) return await create(request, []);
       const bound = NewDrvm.safeParse({ ...request, ...bindings });
       // The files matter more: the original may still hold the only such device.
-      const without = (cause: string) =>
+      const without = (cause: Localizable) =>
         create(
           request,
           Object.keys(bindings).map((name) => notApplied(BINDING_NAMES[name] ?? name, cause)),
@@ -89,7 +96,7 @@ export class RestoreAsNew {
       if (!bound.success) return await without('a creation cannot ask for so many');
       return await create(bound.data, []).catch((error: unknown) => {
         if (!(error instanceof DrvsError && NO_ROOM.includes(error.code))) throw error;
-        return without(error.message);
+        return without(error.texts.message);
       });
     } catch (error) {
       if (newImage) await this.database.system((tx) => this.images.forget(tx, newImage));

@@ -2,6 +2,7 @@ import {
   capabilitiesOf,
   DrvsError,
   type Localizable,
+  messageOf,
   msg,
   type OperationKind,
   textsFields,
@@ -102,7 +103,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       }
     } catch (error) {
       signal.throwIfAborted();
-      context.log(`${(error as Error).message}; the nodes are reconciled at their next report`);
+      context.log(msg`${messageOf(error)}; the nodes are reconciled at their next report`);
     }
     return async (tx) => {
       await drvmRepository.setWantedState(tx, context.drvmId, shouldRun ? 'running' : 'stopped');
@@ -143,7 +144,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const warn: Warn = (text, isHarmless) => {
       warnings.push(text);
       if (isHarmless) harmlessWarnings.push(String(text));
-      step.context.log(String(text));
+      step.context.log(text);
     };
     if (!isStored) await this.#storeDrvm(step, restic, about, warn);
     if (isStopped) await step.stop();

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { BackupWork } from '../../drvms/lifecycle/backup-work.js';
@@ -132,7 +132,7 @@ export class BackupStep {
         const isRepairable = code === 'StorageDamaged' && (await this.drvm()).replicas > 1;
         if (!(TRANSIENT_ERRORS.has(code) || isRepairable) || details?.isLocked) throw thrown;
         if (delays.length === 0) throw new DrvsError('BackupFailed', message, { hint, cause: thrown });
-        this.context.log(`${message}; trying again`);
+        this.context.log(msg`${message}; trying again`);
         await delay(delays.shift(), undefined, { signal: this.signal });
       }
     }

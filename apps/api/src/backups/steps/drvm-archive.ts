@@ -105,7 +105,7 @@ export async function importFiles(
   { agent, drvmId, signal }: Primary,
   manifest: Manifest,
   produce: (write: (batch: ArchiveBatch) => Promise<unknown>, takesQueue: boolean) => Promise<void>,
-): Promise<string[]> {
+): Promise<Localizable[]> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
   const { result } = await agent.callContainer(
@@ -129,5 +129,5 @@ export async function importFiles(
     { session },
     { timeoutMs: CALL_TIMEOUT_MS },
   );
-  return committed.result.warnings ?? [];
+  return reviveMessages(committed.result.warnings, committed.result.warningTexts);
 }

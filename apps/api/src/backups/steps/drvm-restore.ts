@@ -1,5 +1,5 @@
 /** The steps that put a backup into a DRVM: an existing one (`drvm.restore`), or one that is being created (`drvm.import`). */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, reviveMessages, textsFields } from '@drvs/contracts';
 import { resetParams } from '../../drvms/lifecycle/start-request.js';
 import type { StepOutcome } from '../../operations/step-executor.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
@@ -25,6 +25,7 @@ interface Loaded {
   undo?: UndoBackup['undo'];
   /** What became of the backup's jobs. */
   warnings?: string[];
+  warningTexts?: Localizable[];
 }
 
 export async function loadBackup(
@@ -63,7 +64,7 @@ export async function loadBackup(
   await step.inheritLimitedUses(manifest.drvm!.id);
   const onProgress = step.progress(isNew ? 0 : 0.5, 0.9);
   const primary = await step.primary();
-  let warnings: string[] = [];
+  let warnings: Localizable[] = [];
   const ofFiles = await importFiles(primary, manifest, async (write, takesQueue) => {
     await readFiles(restic, manifest, write, onProgress);
     // After the files, which bring the accounts of the jobs' owners.
@@ -77,14 +78,14 @@ export async function loadBackup(
       isRestored: true,
       image,
       undo: kept?.undo,
-      warnings: [...(kept?.warnings ?? []), ...ofFiles, ...warnings],
+      ...textsFields('warning', [...(kept?.warnings ?? []), ...ofFiles, ...warnings]),
     },
   };
 }
 
 /** The restart installs the system's current programs over those of the backup. */
 export async function finishRestore(step: BackupStep): Promise<StepOutcome> {
-  const loaded = step.context.outputOf('backup-load', null) as Loaded;
+  const { warnings: ofLoad, warningTexts, ...loaded } = step.context.outputOf('backup-load', null) as Loaded;
   const { isRestored } = loaded;
   const { id, name, wantedState } = await step.drvm();
   if (isRestored || wantedState === 'stopped') {
@@ -92,14 +93,17 @@ export async function finishRestore(step: BackupStep): Promise<StepOutcome> {
     if (step.work.wantedBefore === 'running') await step.start();
   }
   const backup = step.backupId;
-  const warnings = [...(step.work.warnings ?? []), ...(loaded.warnings ?? [])];
+  const warnings = [
+    ...reviveMessages(step.work.warnings, step.work.warningTexts),
+    ...reviveMessages(ofLoad, warningTexts),
+  ];
   return {
     result: {
       drvm: name,
       drvmId: id,
       backup,
       ...loaded,
-      warnings: warnings.length > 0 ? warnings : undefined,
+      ...(warnings.length > 0 && textsFields('warning', warnings)),
     },
     event: isRestored
       ? { kind: 'backup.restored', text: `${name} is restored from ${backup}`, data: { backup } }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { EnvironmentsService } from '../../environments/environments.service.js';
 import type { Named } from '../../identity/users/department-users.js';
@@ -28,17 +28,17 @@ export class EnvironmentBackups {
     actor: Actor,
     tenant: Named,
     { name, requested, packages }: StoredEnvironment,
-  ): Promise<string[]> {
+  ): Promise<Localizable[]> {
     const present = await this.describe(tenant.id, name);
     if (present?.packages.join() === packages.join()) return [];
-    if (present) return [`the environment ${name} has other packages now than when the backup was made`];
+    if (present) return [msg`the environment ${name} has other packages now than when the backup was made`];
     try {
       await this.environments.rebuild(actor, tenant, { name, requested, packages });
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
       // The files matter more, and another restore may have started the same build.
-      return [`no task can start until the environment ${name} is built: ${error.message}`];
+      return [msg`no task can start until the environment ${name} is built: ${error.texts.message}`];
     }
-    return [`the environment ${name} is being rebuilt; no task can start until then`];
+    return [msg`the environment ${name} is being rebuilt; no task can start until then`];
   }
 }

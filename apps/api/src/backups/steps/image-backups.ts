@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import { DiskFacts, DrvsError, msg } from '@drvs/contracts';
+import { DiskFacts, DrvsError, messageOf, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { digestOf, pinnedName } from '../../drvms/model/drvm-image.js';
@@ -97,7 +97,7 @@ export class ImageBackups {
     if (!isMissing && step.work.newImage === undefined) return undefined;
     let failure: unknown = noCopy(name, drvm, step.backupId);
     for (const copy of await this.catalog.copiesOf(digest)) {
-      step.context.log(`restoring the image ${name} from the snapshot ${copy.snapshot.slice(0, 8)}`);
+      step.context.log(msg`restoring the image ${name} from the snapshot ${copy.snapshot.slice(0, 8)}`);
       try {
         await upload(agent, restic, copy, id, signal);
         return name;
@@ -178,7 +178,7 @@ export class ImageBackups {
       return true;
     } catch (error) {
       step.signal.throwIfAborted();
-      step.context.log(`the image is stored again: ${(error as Error).message}`);
+      step.context.log(msg`the image is stored again: ${messageOf(error)}`);
       return false;
     }
   }

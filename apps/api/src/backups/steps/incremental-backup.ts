@@ -1,6 +1,6 @@
 /** The backup of a `linux` DRVM, which builds on its previous backup and outlasts the maintenance of its nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type ErrorCode, msg, OpenForWriting } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, messageOf, msg, OpenForWriting } from '@drvs/contracts';
 import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
 import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { isPresent } from '../../platform/resources/parking.js';
@@ -55,7 +55,7 @@ export async function backUpChanges(
     // A repository that is away says nothing about the previous backup.
     await restic.probe();
     warn(
-      `all files were read, as the previous backup is unreadable (${error.message}); run \`drvs backup verify\``,
+      msg`all files were read, as the previous backup is unreadable (${messageOf(error)}); run \`drvs backup verify\``,
     );
     return write(undefined);
   }
@@ -77,7 +77,7 @@ async function findWritten(step: BackupStep): Promise<Set<string> | undefined> {
   } catch (error) {
     step.signal.throwIfAborted();
     step.context.log(
-      `a node did not list its open files (${(error as Error).message}), so the next backup reads the changed files again`,
+      msg`a node did not list its open files (${messageOf(error)}), so the next backup reads the changed files again`,
     );
     return undefined;
   }
@@ -102,13 +102,13 @@ function outage(step: BackupStep, about: About, startedAt: Date): Reconnect {
   }
 
   return async (interruption, begin) => {
-    step.context.log(`reading was interrupted: ${DrvsError.from(interruption).message}`);
+    step.context.log(msg`reading was interrupted: ${messageOf(interruption)}`);
     for (let error = interruption; ;) {
       await waitAfter(error);
       try {
         const primary = await step.primary();
         await begin(primary);
-        step.context.log(`continuing through ${primary.agent.nodeName}`);
+        step.context.log(msg`continuing through ${primary.agent.nodeName}`);
         break;
       } catch (next) {
         error = next;

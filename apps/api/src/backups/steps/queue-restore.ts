@@ -1,3 +1,4 @@
+import { type Localizable, msg } from '@drvs/contracts';
 import { readQueue } from '../repository/incremental/backup-index.js';
 import type { Restic } from '../repository/restic.js';
 import type { Manifest } from '../repository/stored-backup.js';
@@ -9,14 +10,14 @@ export async function restoreQueue(
   restic: Restic,
   manifest: Manifest,
   { isNew, takesQueue }: { isNew: boolean; takesQueue: boolean },
-): Promise<string[]> {
+): Promise<Localizable[]> {
   if (manifest.incremental === undefined) return [];
   const { jobs } = manifest.incremental;
-  const notRestored = (count: number, cause: string): string[] =>
-    count > 0 ? [`jobs of the backup that were not restored: ${count} (${cause})`] : [];
+  const notRestored = (count: number, cause: Localizable): Localizable[] =>
+    count > 0 ? [msg`jobs of the backup that were not restored: ${count} (${cause})`] : [];
   if (!isNew && manifest.drvm?.id !== drvmId)
     return notRestored(jobs, 'another DRVM keeps its own queue; restore with --as NAME to get them');
-  if (!takesQueue) return notRestored(jobs, `upgrade ${agent.nodeName}, and restore again`);
+  if (!takesQueue) return notRestored(jobs, msg`upgrade ${agent.nodeName}, and restore again`);
   let held = 0;
   for await (const page of readQueue(restic, manifest)) {
     const options = { signal, timeoutMs: CALL_TIMEOUT_MS, body: Buffer.from(page) };
@@ -25,7 +26,7 @@ export async function restoreQueue(
   return [
     ...(held > 0
       ? [
-          `jobs of the backup that are held: ${held} (they may have run since; \`scontrol release\` runs them)`,
+          msg`jobs of the backup that are held: ${held} (they may have run since; \`scontrol release\` runs them)`,
         ]
       : []),
     ...notRestored(

@@ -1,6 +1,13 @@
 /** What makes a restore fail, and can be known before a DRVM is stopped or created for it. */
 
-import { capabilitiesOf, DrvsError, msg, NODE_DOWN_AFTER_MS, usableDiskGiB } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  messageOf,
+  msg,
+  NODE_DOWN_AFTER_MS,
+  usableDiskGiB,
+} from '@drvs/contracts';
 import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
 import type { DrvmRow } from '../../drvms/model/drvm-view.js';
 import { primarySliceOf } from '../../drvms/model/primary-slice.js';
@@ -72,7 +79,7 @@ export async function requireRoom(step: BackupStep, manifest: Manifest, dataByte
   const params = { files: manifest.files, bytes: lengthOf(manifest), dataBytes, localBytes, node: node.name };
   const reply = await agent
     .callContainer(drvm.id, 'archive.checkImport', params, { signal, timeoutMs: CHECK_TIMEOUT_MS })
-    .catch((error: Error) => step.context.log(`its free space is not known yet: ${error.message}`));
+    .catch((error: Error) => step.context.log(msg`its free space is not known yet: ${messageOf(error)}`));
   signal.throwIfAborted();
   if (reply?.result.refusal) throw DrvsError.fromBody(reply.result.refusal);
 }

@@ -1,5 +1,5 @@
 /** The backup that a restore in place makes of the files that it replaces. Restoring it undoes the restore. */
-import { DrvsError, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, RESTORE_UNDO_DAYS } from '@drvs/contracts';
 import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
 import { newId } from '../../platform/database/new-id.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
@@ -15,7 +15,7 @@ export type StoreDrvm = (restic: Restic, about: Omit<About, 'drvm'>, warn: Warn)
 
 export interface UndoBackup {
   undo: { backup: string; keptUntil: string };
-  warnings: string[];
+  warnings: Localizable[];
 }
 
 /**
@@ -35,8 +35,10 @@ export async function keepPresentFiles(
   try {
     const restic = await catalog.openForWriting(step.signal);
     const { clusterId } = await catalog.state();
-    await store(restic, { id, clusterId, isScheduled: false, keptUntil, replacedBy: step.backupId }, (text) =>
-      step.context.log(String(text)),
+    await store(
+      restic,
+      { id, clusterId, isScheduled: false, keptUntil, replacedBy: step.backupId },
+      step.context.log,
     );
     await catalog.verifyScheduled(restic, id, step.progress(0.45, 0.5));
   } catch (cause) {
@@ -54,6 +56,6 @@ export async function keepPresentFiles(
       },
     );
   }
-  const earlier = `the files from before an earlier attempt of this restore are in the backup ${operationId}`;
+  const earlier = msg`the files from before an earlier attempt of this restore are in the backup ${operationId}`;
   return { undo: { backup: id, keptUntil }, warnings: isRepeated ? [earlier] : [] };
 }

@@ -1,5 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, msg, type PowerState, reviveMessage, textFields } from '@drvs/contracts';
+import {
+  DrvsError,
+  type Localizable,
+  messageOf,
+  msg,
+  type PowerState,
+  reviveMessage,
+  textFields,
+} from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import type { NodePower, Prisma } from '../../gen/client.js';
@@ -40,7 +48,7 @@ export interface PowerOptions extends NodeJobOptions {
   /** Once it is back, it takes new work again by itself. */
   reopens?: boolean;
   /** Receives what a cancellation does. */
-  log(text: string): void;
+  log(text: Localizable): void;
 }
 
 export type PoweredNode = Prisma.NodeGetPayload<{ include: typeof withPower }>;
@@ -164,14 +172,14 @@ export class PowerService {
     const { node, driver } = await this.driver(nodeId);
     if (to === 'on' && !driver.canCut) {
       options.log(
-        `${node.name} will still start: its driver cannot power it off while its agent is disconnected`,
+        msg`${node.name} will still start: its driver cannot power it off while its agent is disconnected`,
       );
       return;
     }
     const back = to === 'on' ? 'off' : 'on';
     await this.#ask(nodeId, { ...options, force: true }, back).then(
-      () => options.log(`${node.name} is being switched back ${back}`),
-      ({ message }: Error) => options.log(`${node.name} cannot be switched back ${back}: ${message}`),
+      () => options.log(msg`${node.name} is being switched back ${back}`),
+      (error: unknown) => options.log(msg`${node.name} cannot be switched back ${back}: ${messageOf(error)}`),
     );
   }
 
@@ -319,7 +327,7 @@ export class PowerService {
    * Takes the power of a lost node away and reads whether it is gone. What it says is the proof.
    * @throws DrvsError PowerFailed when its driver cannot
    */
-  async fence(nodeId: string, signal: AbortSignal): Promise<{ isOff: boolean; says: string }> {
+  async fence(nodeId: string, signal: AbortSignal): Promise<{ isOff: boolean; says: Localizable }> {
     const { driver } = await this.driver(nodeId);
     await driver.off('at-once', signal);
     for (let round = 0; ; round++) {
@@ -342,9 +350,10 @@ export class PowerService {
             { inventoryAt: null },
           );
         });
-        return { isOff: true, says: `${driver.name}: ${detail}` };
+        return { isOff: true, says: msg`${driver.name}: ${detail}` };
       }
-      if (round >= FENCE_READS) return { isOff: false, says: `${driver.name} reports ${power}: ${detail}` };
+      if (round >= FENCE_READS)
+        return { isOff: false, says: msg`${driver.name} reports ${power}: ${detail}` };
       await delay(FENCE_READ_EVERY_MS, undefined, { signal });
     }
   }

@@ -1,4 +1,4 @@
-import type { ContainerMethod, ProcessRow } from '@drvs/contracts';
+import { type ContainerMethod, type Localizable, type ProcessRow } from '@drvs/contracts';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
 import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import type { SpecifiedDrvm } from '../specs/container-spec.js';
@@ -7,7 +7,7 @@ export interface MoveOptions extends NodeJobOptions {
   /** The running operation that the work belongs to. */
   operationId: string;
   /** Adds a line to that operation's log. */
-  log?: (text: string) => void;
+  log?: (text: Localizable) => void;
 }
 
 export type Slices = SpecifiedDrvm['slices'];

@@ -2,6 +2,7 @@ import {
   DrvsError,
   type ErrorCode,
   hasNativeTasks,
+  type Localizable,
   type MigrationMode,
   type MigrationResult,
   msg,
@@ -38,7 +39,7 @@ export type Move = {
   /** Replaces the operation's id as the key, once a person has retried a failed migration. */
   requestKey?: string;
 };
-type Outcome = MigrationResult | { skipped: string };
+type Outcome = MigrationResult | { skipped: Localizable };
 export type StuckProcess = ProcessRow & { error: DrvsError };
 
 /**
@@ -141,8 +142,8 @@ export class Mover {
       maxPauseMs: 1_000,
       clock: this.clock,
       isRetryable: ({ code }: DrvsError) => code === 'NodeUnreachable' || code === 'MigrationUnderWay',
-      onRetry({ code, message }: DrvsError) {
-        if (code !== waitingFor) options.log?.(`waiting to move process ${move.pid}: ${message}`);
+      onRetry({ code, texts }: DrvsError) {
+        if (code !== waitingFor) options.log?.(msg`waiting to move process ${move.pid}: ${texts.message}`);
         waitingFor = code;
         checkFirst ||= code === 'MigrationUnderWay';
       },
@@ -186,7 +187,7 @@ export class Mover {
       const mayWait = overtimeMs() > 0 && (await this.#responds(drvm.id, options));
       timeoutMs = Math.min(overtimeMs(), OVERTIME_CHECK_MS);
       if (!mayWait || timeoutMs <= 0) throw stillMigrating(drvm.name, pid);
-      if (checks === 0) options.log?.(`the move of process ${pid} to ${to} is slow; waiting for it`);
+      if (checks === 0) options.log?.(msg`the move of process ${pid} to ${to} is slow; waiting for it`);
     }
   }
 
@@ -212,10 +213,10 @@ export const between =
         .map(({ pid }) => [pid, to]),
     );
 
-function reasonToSkip({ pid, from, to }: Move, row: ProcessRow | undefined): string | null {
-  if (!row) return `process ${pid} has ended`;
-  if (row.node === to) return `process ${pid} is on ${to} already`;
-  return from && row.node !== from ? `process ${pid} has gone to ${row.node} meanwhile` : null;
+function reasonToSkip({ pid, from, to }: Move, row: ProcessRow | undefined): Localizable | null {
+  if (!row) return msg`process ${pid} has ended`;
+  if (row.node === to) return msg`process ${pid} is on ${to} already`;
+  return from && row.node !== from ? msg`process ${pid} has gone to ${row.node} meanwhile` : null;
 }
 
 /** @throws a cancellation or a transient error, after which the migration's outcome is unknown */

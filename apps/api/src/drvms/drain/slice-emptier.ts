@@ -226,7 +226,7 @@ export class SliceEmptier {
     { job, user }: JobDrainPlan['saves'][number],
     options: MoveOptions,
   ): Promise<string | undefined> {
-    options.log?.(`saving job ${job} of ${user}`);
+    options.log?.(msg`saving job ${job} of ${user}`);
     const { nodeId } = primarySliceOf(await this.access.drvm(drvmId));
     try {
       await this.access.call(
@@ -239,9 +239,9 @@ export class SliceEmptier {
       return undefined;
     } catch (error) {
       options.signal.throwIfAborted();
-      const { code, message } = DrvsError.from(error);
+      const { code, message, texts } = DrvsError.from(error);
       if (TRANSIENT_ERRORS.has(code)) throw error;
-      options.log?.(message);
+      options.log?.(texts.message);
       return message;
     }
   }

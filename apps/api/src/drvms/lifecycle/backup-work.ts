@@ -1,4 +1,4 @@
-import type { OperationKind } from '@drvs/contracts';
+import type { Localizable, OperationKind } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** The operations that make a backup: of a running DRVM or the control plane, and of a stopped DRVM, which it locks. */
@@ -23,6 +23,7 @@ export const BackupWork = z.object({
   newImage: z.uuid().optional(),
   /** The settings of the backup that a new DRVM did not get. */
   warnings: z.array(z.string()).optional(),
+  warningTexts: z.array(z.custom<Localizable>()).optional(),
   wantedBefore: z.enum(['running', 'stopped']).nullish(),
 });
 export type BackupWork = z.infer<typeof BackupWork>;

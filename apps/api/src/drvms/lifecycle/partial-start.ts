@@ -1,6 +1,6 @@
 /** A DRVM with replicas starts without a minority of its nodes; those join it later without restarting it. */
 
-import { lacksOnlyLinks } from '@drvs/contracts';
+import { lacksOnlyLinks, msg } from '@drvs/contracts';
 import type { ContainerResult } from '../../cluster/agents/agent-link.js';
 import { isDown, untilGivenUp } from '../../cluster/nodes/while-up.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
@@ -69,7 +69,7 @@ export async function includeReturned(
   for (const { index, sliceId, nodeId, nodeName } of slices) {
     if (!isLeftOut(context, index) || !(await containers.ensureStarted(drvmId, sliceId, nodeId, own)))
       continue;
-    log(`${nodeName} is back; its container is started`);
+    log(msg`${nodeName} is back; its container is started`);
     returned.push(index);
   }
   if (returned.length === 0) return context;

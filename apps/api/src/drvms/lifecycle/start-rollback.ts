@@ -1,4 +1,4 @@
-import { type ProcessRow } from '@drvs/contracts';
+import { messageOf, msg, type ProcessRow } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { whileUp } from '../../cluster/nodes/while-up.js';
@@ -45,7 +45,7 @@ export class StartRollback {
       const options = { key: `${operationId}.undo`, withinMs: DEADLINE_MS['make-room'], signal };
       await this.changes.rollBackOpen({ ...options, operationId }).catch((error: Error) => {
         signal.throwIfAborted();
-        context.log(`a move is rolled back later: ${error.message}`);
+        context.log(msg`a move is rolled back later: ${messageOf(error)}`);
       });
     }
     if (params.isResume && !(await this.#suspendAgain(context, signal)))
@@ -65,7 +65,7 @@ export class StartRollback {
           // Nothing is lost: what a node still holds against the ledger is removed at its next heartbeat.
           this.#logger.warn(`rolling back on ${slice.nodeName}: ${(error as Error).message}`);
           context.log(
-            `${slice.nodeName} did not roll back its part (${(error as Error).message}); it is reconciled at its next report`,
+            msg`${slice.nodeName} did not roll back its part (${messageOf(error)}); it is reconciled at its next report`,
           );
         }
       }),
@@ -74,7 +74,7 @@ export class StartRollback {
       await this.stops
         .deletePoolFolder(context)
         .catch((error: Error) =>
-          context.log(`its folder in the storage pool was not deleted (${error.message})`),
+          context.log(msg`its folder in the storage pool was not deleted (${messageOf(error)})`),
         );
       return (tx) => drvmRepository.remove(tx, context.drvmId);
     }
@@ -100,9 +100,9 @@ export class StartRollback {
         () => false,
       );
       const outcome = haveResumed
-        ? 'its programs have resumed, and keep running'
-        : 'its containers are stopped';
-      context.log(`it was not suspended again (${(error as Error).message}): ${outcome}`);
+        ? msg`its programs have resumed, and keep running`
+        : msg`its containers are stopped`;
+      context.log(msg`it was not suspended again (${messageOf(error)}): ${outcome}`);
       return !haveResumed;
     }
   }

@@ -1,4 +1,12 @@
-import { capabilitiesOf, NODE_DOWN_AFTER_MS, type Protection, Quorum } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  type Localizable,
+  msg,
+  NODE_DOWN_AFTER_MS,
+  type Protection,
+  Quorum,
+  textFields,
+} from '@drvs/contracts';
 import { minNodesFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { Drvm, Node, Slice } from '../../gen/client.js';
@@ -47,7 +55,7 @@ export function protectionOf(drvm: ProtectedDrvm, nowMs: number): Protection {
     const remedy = `drvs drvm resize ${name} nodes=${minNodesFor(replicas)}`;
     return unprotected(
       'too-few-nodes',
-      `failover needs three nodes, and it has ${slices.length} (\`${remedy}\`)`,
+      msg`failover needs three nodes, and it has ${slices.length} (\`${remedy}\`)`,
     );
   }
   const report = ReplicaReport.safeParse(drvm.replicaReport).data;
@@ -68,18 +76,21 @@ export function protectionOf(drvm: ProtectedDrvm, nowMs: number): Protection {
       nowMs - (node.lastSeenAt?.getTime() ?? 0) <= NODE_DOWN_AFTER_MS,
   );
   const faulty = slices.filter((slice) => !healthy.includes(slice)).map(({ node }) => node.name);
-  const cause = faulty.length === 0 ? '' : ` (down or degraded: ${faulty.join(', ')})`;
+  const cause = faulty.length === 0 ? '' : msg` (down or degraded: ${faulty.join(', ')})`;
   if (!healthy.some(({ isHome }) => isHome))
-    return unprotected('no-primary', `its primary is not healthy${cause}`);
+    return unprotected('no-primary', msg`its primary is not healthy${cause}`);
   if (!healthy.some(({ index, isHome }) => !isHome && report.inSync.includes(index)))
-    return unprotected('no-replica', `no replica is in sync${cause}${report.error && `: ${report.error}`}`);
+    return unprotected(
+      'no-replica',
+      msg`no replica is in sync${cause}${report.error && `: ${report.error}`}`,
+    );
   if (healthy.filter(({ index }) => voters.includes(index)).length <= majorityOf(voters))
-    return unprotected('no-quorum', `the loss of one more node would leave no quorum${cause}`);
+    return unprotected('no-quorum', msg`the loss of one more node would leave no quorum${cause}`);
   return { isProtected: true, reason: null, detail: '' };
 }
 
-const unprotected = (reason: Protection['reason'], detail: string): Protection => ({
+const unprotected = (reason: Protection['reason'], detail: Localizable): Protection => ({
   isProtected: false,
   reason,
-  detail,
+  ...textFields('detail', detail),
 });

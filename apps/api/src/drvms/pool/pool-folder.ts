@@ -1,5 +1,5 @@
 /** The only place from which the files of a DRVM in a storage pool are deleted. */
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -14,7 +14,7 @@ export async function deletePoolFolder(
   links: AgentLinks,
   drvmId: string,
   slices: readonly { nodeId: string; nodeName: string }[],
-): Promise<string | null> {
+): Promise<Localizable | null> {
   const reached = await Promise.allSettled(
     slices.map(async ({ nodeId, nodeName }) => {
       const agent = await links.reach(nodeId, nodeName);
@@ -23,9 +23,9 @@ export async function deletePoolFolder(
   );
   const nodes = reached.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
   const folder = `its folder drvms/${drvmId} in the storage pool`;
-  if (nodes.length === 0) return `its nodes are down; ${folder} is deleted when one comes back`;
+  if (nodes.length === 0) return msg`its nodes are down; ${folder} is deleted when one comes back`;
   if (nodes.some(({ hasSlice }) => hasSlice) || !(await isDeletedForGood(tx, drvmId)))
-    return `${folder} is kept, as a node may have a newer version of the DRVM`;
+    return msg`${folder} is kept, as a node may have a newer version of the DRVM`;
   await deleteThrough(
     nodes.map(({ agent }) => agent),
     drvmId,

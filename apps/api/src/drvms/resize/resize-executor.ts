@@ -1,4 +1,11 @@
-import { type OperationKind, type ResizeChange, type ResourceAmounts, textsFields } from '@drvs/contracts';
+import {
+  messageOf,
+  msg,
+  type OperationKind,
+  type ResizeChange,
+  type ResourceAmounts,
+  textsFields,
+} from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -148,7 +155,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
 
   /** The opposite of each change that was done, the last first; the ledger is as it was before the request. */
   async undo(
-    { drvmId, operationId, params }: OperationContext,
+    { drvmId, operationId, params, log }: OperationContext,
     signal: AbortSignal,
   ): Promise<(tx: Transaction) => Promise<void>> {
     const changes = changesOf(params);
@@ -171,7 +178,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
       } catch (error) {
         if (signal.aborted) throw error;
         // The ledger is right all the same; the container is updated at the node's next report.
-        this.#logger.warn(`rolling back on ${change.node}: ${(error as Error).message}`);
+        log(msg`the change on ${change.node} was not rolled back: ${messageOf(error)}`);
       }
     }
     return async (tx) => {

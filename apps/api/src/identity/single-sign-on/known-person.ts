@@ -49,7 +49,7 @@ export async function knownPerson(
     const given = await rights();
     if (given === null) throw refused('unknown', msg`there is no user ${name}`);
     if (!UserName.safeParse(name).success || person.isNameUnverified)
-      throw refused('unnameable', `${name} is not a valid user name, or is not verified`);
+      throw refused('unnameable', msg`${name} is not a valid user name, or is not verified`);
     const profile = { name, displayName, email, oidcSubject, passwordHash: NO_PASSWORD };
     const user = await userRepository.create(tx, {
       ...profile,
@@ -71,7 +71,7 @@ export async function knownPerson(
     await credentialRepository.revokeLinksOf(tx, user.id);
     changes.push('link');
   }
-  if (!isActive(user)) throw refused('inactive', `the account ${user.name} is disabled or has expired`);
+  if (!isActive(user)) throw refused('inactive', msg`the account ${user.name} is disabled or has expired`);
   user = await userRepository.linkIdentity(tx, user.id, {
     oidcSubject,
     displayName: user.displayName ?? displayName,
@@ -152,12 +152,12 @@ async function obstacle(
   user: UserRow,
   given: Rights | null,
 ): Promise<DrvsError | undefined> {
-  if (given === null) return refused('ungrouped', `${user.name} is no longer in a group that has access`);
+  if (given === null) return refused('ungrouped', msg`${user.name} is no longer in a group that has access`);
   // As for an administrator: an owner is not moved away from their DRVMs.
   const isStuck =
     given.tenantId !== user.tenantId && (await tx.drvm.count({ where: { ownerId: user.id } })) > 0;
   return isStuck
-    ? refused('owner', `${user.name} is now in another department, but still owns DRVMs`)
+    ? refused('owner', msg`${user.name} is now in another department, but still owns DRVMs`)
     : undefined;
 }
 

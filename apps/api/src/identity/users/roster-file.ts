@@ -82,11 +82,11 @@ function entryOf(
   { hasStaff }: RosterOptions,
 ): RosterEntry {
   let fault: RosterEntry['fault'] = null;
-  const refuse = (column: RosterColumn | null, message: Localizable, hint?: string): void => {
+  const refuse = (column: RosterColumn | null, message: Localizable, hint?: Localizable): void => {
     const error = new DrvsError('InvalidInput', message, { hint });
     fault ??= { error, column: (column && cells[column]?.column) ?? null };
   };
-  const check = (column: RosterColumn, schema: z.ZodType, text: string | null, hint?: string): void => {
+  const check = (column: RosterColumn, schema: z.ZodType, text: string | null, hint?: Localizable): void => {
     const issue = text === null ? undefined : schema.safeParse(text).error?.issues[0];
     if (issue) refuse(column, msg`"${text}" is not valid: ${issueText(issue)}`, hint);
   };
@@ -119,14 +119,14 @@ function entryOf(
     refuse(
       'username',
       msg`"${cells.username?.text}" is a formatted number, not a user name`,
-      'Format the column as text, with all digits and no separators.',
+      msg`Format the column as text, with all digits and no separators.`,
     );
   const suggestion = suggestName(name.split('@')[0]!);
   check(
     cells.username ? 'username' : 'email',
     UserName,
     name,
-    suggestion && `Give the user name ${suggestion}.`,
+    suggestion && msg`Give the user name ${suggestion}.`,
   );
   check(cells.fullName ? 'fullName' : 'givenName', DisplayName, displayName);
   if (role === null)

@@ -2,6 +2,15 @@ import { lookup as resolve } from 'node:dns';
 import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
+import {
+  DrvsError,
+  type Localizable,
+  type MessageDescriptor,
+  messageOf,
+  msg,
+  shortened,
+  textFields,
+} from '@drvs/contracts';
 import { isPublicAddress } from './public-address.js';
 
 /** From the DNS lookup to the last byte of the response headers. */
@@ -12,6 +21,7 @@ export interface PostOutcome {
   /** HTTP status, where there was a response. */
   status: number | null;
   error: string | null;
+  errorText?: MessageDescriptor;
 }
 
 interface Posting {
@@ -52,7 +62,7 @@ export function post(url: URL, posting: Posting): Promise<PostOutcome> {
       },
     );
     request.on('error', (error) => {
-      const message = timeout.aborted ? `no response within ${timeoutMs / 1_000} s` : error.message;
+      const message = timeout.aborted ? msg`no response within ${timeoutMs / 1_000} s` : messageOf(error);
       settle(failed(null, message));
     });
     request.end(body);
@@ -63,18 +73,18 @@ function outcomeOf({ statusCode: status = 0 }: IncomingMessage): PostOutcome {
   if (status >= 200 && status < 300) return { isDelivered: true, status, error: null };
   return failed(
     status,
-    status >= 300 && status < 400 ? `HTTP ${status}: redirects are not followed` : `HTTP ${status}`,
+    status >= 300 && status < 400 ? msg`HTTP ${status}: redirects are not followed` : `HTTP ${status}`,
   );
 }
 
-const failed = (status: number | null, error: string): PostOutcome => ({
+const failed = (status: number | null, error: Localizable): PostOutcome => ({
   isDelivered: false,
   status,
-  error: error.slice(0, 500),
+  ...textFields('error', shortened(error, 500)),
 });
 
-const notPublic = (host: string, address: string): string =>
-  `${host === address ? address : `${host} is ${address}, which`} is not a public address; a supra-administrator can allow it (setting webhooks.allowPrivateAddresses)`;
+const notPublic = (host: string, address: string): Localizable =>
+  msg`${host === address ? address : msg`${host} is ${address}, which`} is not a public address; a supra-administrator can allow it (setting webhooks.allowPrivateAddresses)`;
 
 /** Gives only public addresses, and fails when the name has none. */
 const publicLookup: LookupFunction = (hostname, options, done) => {
@@ -82,7 +92,12 @@ const publicLookup: LookupFunction = (hostname, options, done) => {
     if (error) return done(error, '', 0);
     const open = addresses.filter(({ address }) => isPublicAddress(address));
     const [first] = open;
-    if (!first) return done(new Error(notPublic(hostname, addresses[0]?.address ?? 'nowhere')), '', 0);
+    if (!first)
+      return done(
+        new DrvsError('InvalidInput', notPublic(hostname, addresses[0]?.address ?? 'nowhere')),
+        '',
+        0,
+      );
     if (options.all) return done(null, open);
     done(null, first.address, first.family);
   });

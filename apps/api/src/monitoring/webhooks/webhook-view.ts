@@ -1,4 +1,4 @@
-import type { WebhookDeliveryView, WebhookView } from '@drvs/contracts';
+import { reviveMessage, textFields, type WebhookDeliveryView, type WebhookView } from '@drvs/contracts';
 import type { Webhook, WebhookDelivery } from '../../gen/client.js';
 
 export interface Backlog {
@@ -22,7 +22,9 @@ export function webhookView(row: WebhookRow, { pending, dead }: Backlog): Webhoo
     dead,
     failures: row.failures,
     lastSuccessAt: row.lastSuccessAt?.toISOString() ?? null,
-    lastError: row.lastError,
+    ...(row.lastError === null
+      ? { lastError: null }
+      : textFields('lastError', reviveMessage(row.lastError, row.lastErrorText))),
     createdBy: row.createdBy,
     createdAt: row.createdAt.toISOString(),
   };

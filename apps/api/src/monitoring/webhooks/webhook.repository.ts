@@ -54,7 +54,7 @@ export const webhookRepository = {
     tx: Transaction,
     id: string,
     delivery: { id: bigint; attempts: number },
-    { status, error }: PostOutcome,
+    { status, error, errorText }: PostOutcome,
     retryAt: Date | null,
   ): Promise<void> {
     const dead = retryAt === null ? { state: 'dead', endedAt: new Date() } : {};
@@ -64,7 +64,7 @@ export const webhookRepository = {
     });
     await tx.webhook.updateMany({
       where: { id },
-      data: { failures: { increment: 1 }, retryAt, lastError: error },
+      data: { failures: { increment: 1 }, retryAt, lastError: error, lastErrorText: errorText },
     });
   },
 

@@ -177,6 +177,7 @@ export class WebhooksService {
       delivered: outcome.isDelivered,
       status: outcome.status,
       error: outcome.error,
+      errorText: outcome.errorText,
       milliseconds: Math.round(performance.now() - began),
     };
   }

@@ -57,7 +57,7 @@ export interface FailureSight {
   /** Its driver can cut its power and read that it is off. */
   canFence: boolean;
   /** How the last attempt to fence ended; null when none has ended since the last check. */
-  fence: { isOff: boolean; says: string } | null;
+  fence: { isOff: boolean; says: Localizable } | null;
   /** Of the operation that makes its slices anew; null when there is none. */
   evacuation: 'under-way' | 'succeeded' | 'failed' | null;
   /** No DRVM has anything there. */
@@ -239,7 +239,7 @@ function advanceFencing(
 ): FailureStep {
   if (fence === null && before.leftMs !== 0) return stay(before);
   const says = fence?.says ?? 'no response in time';
-  const record = prove(before, { atMs: nowMs, by: 'power driver', says });
+  const record = prove(before, { atMs: nowMs, by: 'power driver', ...textFields('says', says) });
   if (fence?.isOff) return fencedBy(record, node, says, nowMs);
   if (record.attempts >= FENCE_TRIES) {
     return {

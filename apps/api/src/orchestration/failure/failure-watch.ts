@@ -1,4 +1,4 @@
-import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { messageOf, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
@@ -239,7 +239,7 @@ export class FailureWatch extends RecurringService {
         const within = AbortSignal.any([signal, AbortSignal.timeout(FENCE_WITHIN_MS)]);
         const fence = await this.power
           .fence(nodeId, within)
-          .catch((error: unknown) => ({ isOff: false, says: (error as Error).message }));
+          .catch((error: unknown) => ({ isOff: false, says: messageOf(error) }));
         signal.throwIfAborted();
         this.#found(nodeId, { fence });
         return;

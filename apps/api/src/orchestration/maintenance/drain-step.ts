@@ -86,7 +86,7 @@ export class DrainStep {
         throw notEmpty(node, context, left.join(', '), stays);
       }
       context.log(
-        `${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
+        msg`${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
       );
       await delay(BUSY_PAUSE_MS, undefined, { signal: options.signal });
     }
@@ -163,7 +163,7 @@ export class DrainStep {
         ...failed.map(({ reason }) => reason),
       ].join(', ');
       if (Date.now() < untilMs) {
-        if (summary !== logged) log(`waits for ${summary}`);
+        if (summary !== logged) log(msg`waits for ${summary}`);
         logged = summary;
         await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
         // A slice that was busy, or a move that failed, shows in no check.
@@ -181,7 +181,7 @@ export class DrainStep {
       const blockers = await this.#blockersAfter(child, node, context);
       if (blockers?.length === 0 && ++rechecks <= MAX_RECHECKS) continue;
       if (mayRequeue && !(await this.waits.wouldRequeueHelp(node, measures))) {
-        log(`no job is requeued, since ${node.name} could not be emptied even then`);
+        log(msg`no job is requeued, since ${node.name} could not be emptied even then`);
         mayRequeue = false;
       }
       const requeued = mayRequeue ? await this.waits.requeue(node) : [];

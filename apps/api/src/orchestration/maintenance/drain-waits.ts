@@ -1,5 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, type DrainPreviewView, DrvsError, msg } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  type DrainPreviewView,
+  DrvsError,
+  type Localizable,
+  messageOf,
+  msg,
+} from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { DrainMeasures } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
@@ -174,15 +181,15 @@ export class DrainWaits {
   }
 
   /** @returns a line about each DRVM that has requeued jobs */
-  async requeue(maintained: MaintainedNode): Promise<string[]> {
+  async requeue(maintained: MaintainedNode): Promise<Localizable[]> {
     const [node, drvms] = [maintained.name, await this.#runningOn(maintained)];
-    const lines: string[] = [];
+    const lines: Localizable[] = [];
     for (const drvm of drvms.filter(({ dvos }) => capabilitiesOf(dvos).slurmJobs)) {
       try {
         const { result } = await this.agents.containerCall(drvm.id, 'primary', 'job.requeueOn', { node });
-        if (result.length > 0) lines.push(`${drvm.name}: requeued job ${result.join(', ')}`);
+        if (result.length > 0) lines.push(msg`${drvm.name}: requeued job ${result.join(', ')}`);
       } catch (error) {
-        lines.push(`${drvm.name}: no job was requeued: ${DrvsError.from(error).message}`);
+        lines.push(msg`${drvm.name}: no job was requeued: ${messageOf(error)}`);
       }
     }
     return lines;

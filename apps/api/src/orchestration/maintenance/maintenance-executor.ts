@@ -3,6 +3,7 @@ import {
   DrvsError,
   joinMessages,
   type MaintenanceOutcome,
+  messageOf,
   msg,
   type OperationKind,
   type PlanOutcome,
@@ -113,7 +114,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     const [node] = step.nodes;
     if (!node) throw new DrvsError('Internal', `${step.name} names no node`);
     const failed = await this.#failedOf(node, step, context);
-    if (failed !== null) return { skipped: `the step "${failed.name}" failed` };
+    if (failed !== null) return { skipped: msg`the step "${failed.name}" failed` };
     switch (step.action) {
       case 'maintain-drain':
         return this.drain.perform(node, step, context, options);
@@ -148,7 +149,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
           if (signal.aborted) throw error;
           const { message } = DrvsError.from(error);
           this.#logger.warn(`${node.name}: ${message}`);
-          context.log(`${node.name} stays as it is: ${message}`);
+          context.log(msg`${node.name} stays as it is: ${messageOf(error)}`);
         }
       }
     }
@@ -236,7 +237,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
           );
         }
       } else if (confirmation) {
-        log(`${confirmation.by} confirmed that the work on ${node.name} is done`);
+        log(msg`${confirmation.by} confirmed that the work on ${node.name} is done`);
         return { output: { by: confirmation.by, at: confirmation.at } };
       } else if (Date.now() >= until) {
         throw new DrvsError(
@@ -328,7 +329,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
       const busy = leftBusy(outcomeIn(child));
       if (busy.length === 0 || attempt === RESTORE_ATTEMPTS) return child;
-      context.log(`${busy.join(', ')}: another change is in progress; retrying the restore`);
+      context.log(msg`${busy.join(', ')}: another change is in progress; retrying the restore`);
       await delay(BUSY_PAUSE_MS, undefined, { signal });
     }
   }
@@ -455,7 +456,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   async #bringBack(node: MaintainedNode, context: OperationContext, signal: AbortSignal): Promise<void> {
     const deadline = new Deadline(WAY_BACK_MS);
     const cause = `${context.operationId}.undo.${node.id}`;
-    context.log(`${node.name} is restored`);
+    context.log(msg`${node.name} is restored`);
     const row = await this.database.unrestricted.node.findUnique({ where: { id: node.id } });
     if (!row) throw new DrvsError('NotFound', msg`${node.name} was removed meanwhile`);
     if ((await this.power.state(node.id)) !== 'on') {

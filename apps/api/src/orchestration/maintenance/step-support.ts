@@ -62,8 +62,8 @@ export class StepSupport {
     const policy: RetryPolicy = {
       pauseMs: ASK_AGAIN_MS,
       isRetryable: ({ code }) => code === 'OperationUnderWay' || code === 'StaleGeneration',
-      onRetry({ message }) {
-        if (message !== logged) log(`waits: ${message}`);
+      onRetry({ message, texts }) {
+        if (message !== logged) log(msg`waits: ${texts.message}`);
         logged = message;
       },
     };

@@ -1,4 +1,12 @@
-import { type ClusterPlanStep, DrvsError, msg, type OperationKind, type PlanOutcome } from '@drvs/contracts';
+import {
+  type ClusterPlanStep,
+  DrvsError,
+  type Localizable,
+  messageOf,
+  msg,
+  type OperationKind,
+  type PlanOutcome,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
@@ -126,7 +134,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   async #cordon(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
     const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
     if (!node) throw new DrvsError('NotFound', 'The node was removed meanwhile');
-    if (node.wantedState !== 'active') return { skipped: `${node.name} is already cordoned` };
+    if (node.wantedState !== 'active') return { skipped: msg`${node.name} is already cordoned` };
     return {
       settle: async (tx) => {
         await cordon(tx, nodeId, requestedBy);
@@ -137,7 +145,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   async #uncordon(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
     const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
     if (!node) throw new DrvsError('NotFound', 'The node was removed meanwhile');
-    if (node.wantedState !== 'drained') return { skipped: `${node.name} is not cordoned` };
+    if (node.wantedState !== 'drained') return { skipped: msg`${node.name} is not cordoned` };
     return {
       settle: async (tx) => {
         await uncordon(tx, nodeId, requestedBy);
@@ -162,7 +170,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     if (held.length > 0) {
       const names = [...new Set(held.map(({ drvm }) => drvm.name))];
       return {
-        skipped: `${node} is not empty: ${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} there`,
+        skipped: msg`${node} is not empty: ${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} there`,
       };
     }
     await this.power.switchOff(nodeId, { ...all, reopens: true });
@@ -209,11 +217,11 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
         slices: { include: { node: { select: { name: true, wantedState: true } } } },
       },
     });
-    if (!drvm) return { skipped: `${move.drvm} was deleted meanwhile` };
-    if (drvm.state === 'stopped') return { skipped: `${drvm.name} was stopped meanwhile` };
+    if (!drvm) return { skipped: msg`${move.drvm} was deleted meanwhile` };
+    if (drvm.state === 'stopped') return { skipped: msg`${drvm.name} was stopped meanwhile` };
     const target = drvm.slices.find(({ node }) => node.name === move.to)?.node;
-    if (!target) return { skipped: `${drvm.name} is no longer on ${move.to}` };
-    if (target.wantedState !== 'active') return { skipped: `${move.to} was cordoned meanwhile` };
+    if (!target) return { skipped: msg`${drvm.name} is no longer on ${move.to}` };
+    if (target.wantedState !== 'active') return { skipped: msg`${move.to} was cordoned meanwhile` };
     const outcome = await this.mover.moveIfNeeded(drvm.id, move, { ...options, operationId, log });
     // The container reports the move itself.
     return 'skipped' in outcome ? outcome : { output: { ...outcome, drvm: drvm.name, drvmId: drvm.id } };
@@ -231,19 +239,21 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       select: { drvmId: true, parking: true, drvm: { select: { name: true } } },
     });
     const own = { ...options, operationId, withinMs: options.withinMs / 2 };
-    const logFailure = (what: string) => (error: unknown) => {
+    const logFailure = (what: Localizable) => (error: unknown) => {
       options.signal.throwIfAborted();
-      log(`${what}: ${DrvsError.from(error).message}`);
+      log(msg`${what}: ${messageOf(error)}`);
     };
     const moves = slices.map(async ({ drvmId, parking, drvm: { name } }) => {
-      await this.tasks.movePrimaryOff(drvmId, nodeId, own).catch(logFailure(`the primary of ${name} stays`));
+      await this.tasks
+        .movePrimaryOff(drvmId, nodeId, own)
+        .catch(logFailure(msg`the primary of ${name} stays`));
       const hasStep = work.some((step) => ('from' in step || 'parking' in step) && step.drvmId === drvmId);
       const isBusy = rejected.some(({ what, rule }) => rule === 'busy' && what.split('@', 1)[0] === name);
       if (hasStep || isBusy || parking !== null) return;
       const count = await this.tasks
         .moveUnpinnedOff(drvmId, nodeId, cancellable(own, withGrace(options)))
-        .catch(logFailure(`the tasks of ${name} stay`));
-      if (count) log(`moved ${count} of the tasks of ${name} to its other slices`);
+        .catch(logFailure(msg`the tasks of ${name} stay`));
+      if (count) log(msg`moved ${count} of the tasks of ${name} to its other slices`);
     });
     await Promise.all(moves);
   }

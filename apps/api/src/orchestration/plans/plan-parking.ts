@@ -47,10 +47,10 @@ export class PlanParking {
     const { node, nodeId, parking, reason } = step;
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, step.drvmId);
     const slice = drvm?.slices.find((each) => each.nodeId === nodeId);
-    if (!drvm || !slice) return { skipped: `${step.drvm} is no longer on ${node}` };
+    if (!drvm || !slice) return { skipped: msg`${step.drvm} is no longer on ${node}` };
     const isReturn = parking === 'unpark';
     if (isReturn !== (slice.node.wantedState === 'active'))
-      return { skipped: `${node} was ${isReturn ? 'cordoned' : 'uncordoned'} meanwhile` };
+      return { skipped: msg`${node} was ${isReturn ? 'cordoned' : 'uncordoned'} meanwhile` };
     const output = await whenFree(options, async (own): Promise<Output> => {
       await this.database.system((tx) => requireNothingUnderWay(tx, drvm.id, own.operationId));
       if (parking === 'park' || parking === 'save') return this.#emptyAndPark(step, own);

@@ -84,7 +84,7 @@ export class PlanSlices {
     const slice = await this.database.unrestricted.slice.findUnique({
       where: { drvmId_nodeId: { drvmId, nodeId } },
     });
-    if (!slice) return { skipped: `${drvm} is no longer on ${node}` };
+    if (!slice) return { skipped: msg`${drvm} is no longer on ${node}` };
     const guaranteed = guaranteedOf(slice);
     const isLending = await this.settings.get('lending.enabled');
     const ours = (amounts: ResourceAmounts): ResourceAmounts => ({
@@ -95,9 +95,9 @@ export class PlanSlices {
     });
     const now = ours(eachClass((name) => Math.max(guaranteed[name], heldOf(slice)[name])));
     const [before, after] = [ours(fromAmounts(step.before)), ours(fromAmounts(step.after))];
-    if (same(before, after)) return { skipped: `lending controls the CPU limit of ${drvm} on ${node}` };
-    if (same(now, after)) return { skipped: `${drvm} already has these limits on ${node}` };
-    if (!same(now, before)) return { skipped: `the limits of ${drvm} on ${node} have changed meanwhile` };
+    if (same(before, after)) return { skipped: msg`lending controls the CPU limit of ${drvm} on ${node}` };
+    if (same(now, after)) return { skipped: msg`${drvm} already has these limits on ${node}` };
+    if (!same(now, before)) return { skipped: msg`the limits of ${drvm} on ${node} have changed meanwhile` };
     await this.claims.during(drvmId, { key: options.key, closed: [node], arrivals: [] }, () =>
       whenFree({ ...options, operationId: context.operationId }, (own) =>
         this.changes.resize({ drvmId, nodeId, held: after }, own),
@@ -115,18 +115,18 @@ export class PlanSlices {
     const { drvmId, drvm, from, fromId, to, toId } = step;
     const { kind, nodeId } = PlanWork.parse(context.params);
     const row = await this.#drvm(drvmId);
-    if (!row) return { skipped: `${drvm} was deleted meanwhile` };
+    if (!row) return { skipped: msg`${drvm} was deleted meanwhile` };
     const source = row.slices.find((slice) => slice.nodeId === fromId);
     const target = row.slices.find((slice) => slice.nodeId === toId);
     const aims = await this.#aims(context.operationId, position);
     const isBegun = aims !== null || (await this.#hasBegun(context.operationId, step));
-    if (!source && !isBegun) return { skipped: `${drvm} is no longer on ${from}` };
+    if (!source && !isBegun) return { skipped: msg`${drvm} is no longer on ${from}` };
     const node = await this.database.unrestricted.node.findUnique({ where: { id: toId } });
-    if (!isBegun && node?.wantedState !== 'active') return { skipped: `${to} was cordoned meanwhile` };
+    if (!isBegun && node?.wantedState !== 'active') return { skipped: msg`${to} was cordoned meanwhile` };
     if (!isBegun && (target !== undefined) !== step.merges)
-      return { skipped: `${drvm} has gained or lost a slice on ${to} meanwhile` };
+      return { skipped: msg`${drvm} has gained or lost a slice on ${to} meanwhile` };
     if (!isBegun && step.isPart && source?.isReleased)
-      return { skipped: `${drvm} has released its resources, and moves only as a whole` };
+      return { skipped: msg`${drvm} has released its resources, and moves only as a whole` };
     const { operationId, log } = context;
     const hasTasks = step.action === 'move-slice' && hasNativeTasks(row) && row.wantedState === 'running';
     const moveTasks =

@@ -5,6 +5,7 @@ import {
   type OperationView,
   type PowerDriverName,
   type PowerReadingView,
+  textFields,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -125,6 +126,7 @@ export class PowerAdmin {
       node: name,
       driver: driver.name,
       ...reading,
+      ...textFields('detail', reading.detail),
       milliseconds: Math.round(performance.now() - began),
     };
   }

@@ -1,4 +1,13 @@
-import { DrvsError, msg, type Page, type ScheduleView } from '@drvs/contracts';
+import {
+  DrvsError,
+  type Localizable,
+  msg,
+  type Page,
+  reviveMessage,
+  type ScheduleView,
+  shortened,
+  textFields,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -204,7 +213,7 @@ export class SchedulesService {
         data: {
           lastRunAt: new Date(),
           lastOutcome: outcome,
-          lastDetail: detail,
+          ...textFields('lastDetail', detail),
           lastOperationId: operationId,
         },
       });
@@ -219,7 +228,7 @@ export class SchedulesService {
   async #attempt(
     row: Schedule,
     actor: Actor,
-  ): Promise<{ outcome: Outcome; detail: string; operationId: string | null }> {
+  ): Promise<{ outcome: Outcome; detail: Localizable; operationId: string | null }> {
     try {
       const request = ScheduledPlan.parse(row.request);
       if (request.kind === 'drain') {
@@ -236,31 +245,35 @@ export class SchedulesService {
                 staysDrained: true,
               }),
             ));
-        return { outcome: 'started', detail: `drain of ${request.node}`, operationId: operation.id };
+        return { outcome: 'started', detail: msg`drain of ${request.node}`, operationId: operation.id };
       }
       const plan = await this.plans.make(actor, request, 'schedule');
       if (plan.steps.length === 0) {
-        return { outcome: 'nothing-to-do', detail: `${request.kind}: nothing to do`, operationId: null };
+        return { outcome: 'nothing-to-do', detail: msg`${request.kind}: nothing to do`, operationId: null };
       }
       const operation = await this.admission.apply(actor, plan.id);
-      const steps = `${plan.steps.length} step${plan.steps.length === 1 ? '' : 's'}`;
+      const { length } = plan.steps;
       return {
         outcome: 'started',
-        detail: `${request.kind}: ${steps}, ${plan.gain.summary}`,
+        detail: msg`${request.kind}: ${length} step${length === 1 ? '' : 's'}, ${plan.gain.summary}`,
         operationId: operation.id,
       };
     } catch (thrown) {
-      const { code, message } = DrvsError.from(thrown);
-      return { outcome: 'refused', detail: `${code}: ${message}`.slice(0, 1_000), operationId: null };
+      const { code, texts } = DrvsError.from(thrown);
+      return {
+        outcome: 'refused',
+        detail: shortened(msg`${code}: ${texts.message}`, 1_000),
+        operationId: null,
+      };
     }
   }
 
   async #missed(row: Schedule, dueMs: number): Promise<void> {
-    const detail = `the run due at ${new Date(dueMs).toISOString()} was missed while the scheduler was not running, and is skipped`;
+    const detail = msg`the run due at ${new Date(dueMs).toISOString()} was missed while the scheduler was not running, and is skipped`;
     await this.database.system(async (tx) => {
       await tx.schedule.updateMany({
         where: { id: row.id },
-        data: { lastOutcome: 'missed', lastDetail: detail },
+        data: { lastOutcome: 'missed', ...textFields('lastDetail', detail) },
       });
       await recordEvent(tx, {
         kind: 'schedule.missed',
@@ -301,7 +314,7 @@ function viewOf(row: Schedule): ScheduleView {
     nextRuns: enabled && row.nextDueAt ? runsFrom(row.nextDueAt, dueTimes(cron, timeZone)) : [],
     lastRunAt: lastRunAt?.toISOString() ?? null,
     lastOutcome: row.lastOutcome as ScheduleView['lastOutcome'],
-    lastDetail,
+    ...textFields('lastDetail', reviveMessage(lastDetail, row.lastDetailText)),
     lastOperation: lastOperationId,
     createdBy,
     createdAt: row.createdAt.toISOString(),

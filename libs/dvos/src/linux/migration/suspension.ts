@@ -217,7 +217,7 @@ export class Suspension {
     const errors = failed(all).flatMap(({ task, failure }) => (mayEnd(task) ? [] : about(task, failure)));
     if (errors.length === 0) return;
     const named = errors.slice(0, MAX_NAMED_FAILURES).map(({ texts }) => texts.message);
-    if (errors.length > named.length) named.push(`and ${errors.length - named.length} more`);
+    if (errors.length > named.length) named.push(msg`and ${errors.length - named.length} more`);
     const cause = errors[0]!;
     throw new DrvsError(cause.code, joinMessages(named, '; '), {
       hint: cause.texts.hint

@@ -2,7 +2,7 @@
 
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError, type KnownFiles, msg, withBody } from '@drvs/contracts';
+import { DrvsError, type KnownFiles, msg, textsFields, withBody } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
@@ -107,7 +107,7 @@ export class HomeArchives {
       await this.#withImports((imports) => commitStaged(imports, session));
       await this.recover();
       void this.usage.measure();
-      return warnings.length > 0 ? { warnings } : {};
+      return warnings.length > 0 ? textsFields('warning', warnings) : {};
     },
   };
 

@@ -1,7 +1,7 @@
 /** Unpacks a backup into a staging directory that no guest can reach. It follows no link, so an archive cannot leave it. */
 
 import { type FileHandle, link } from 'node:fs/promises';
-import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg } from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveEntry, DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { mapAcls, writeAcls } from './archive-acls.js';
 import { writeAttributes } from './archive-attributes.js';
 import { type Owners, restoredGidOf, restoredUidOf } from './archive-owners.js';
@@ -53,11 +53,11 @@ export class HomeImport {
   }
 
   /** @returns warnings. @throws DrvsError when the archive is incomplete */
-  async finish(): Promise<string[]> {
+  async finish(): Promise<Localizable[]> {
     if (this.#file !== null || !this.#hasHome) throw malformed(this.#file?.entry ?? { path: HOME });
     await this.#leaveTo([]);
     return this.#withoutAttributes > 0
-      ? [`files whose extended attributes the storage pool cannot hold: ${this.#withoutAttributes}`]
+      ? [msg`files whose extended attributes the storage pool cannot hold: ${this.#withoutAttributes}`]
       : [];
   }
 

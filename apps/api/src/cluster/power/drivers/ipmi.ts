@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, unread } from './power-driver.js';
 import { type ProgramOutcome, runProgram } from './run-program.js';
@@ -49,18 +50,22 @@ export function ipmi(settings: IpmiSettings, password: string | undefined): Powe
       if (word === 'cycle' && state === 'off') return power('on', signal);
       if (state === (word === 'soft' ? 'off' : word)) return;
     }
-    throw driverFailed('ipmi', `power ${word} at ${host}:${port}: ${wordsOf(outcome)}`, hintFor(outcome));
+    throw driverFailed('ipmi', msg`power ${word} at ${host}:${port}: ${wordsOf(outcome)}`, hintFor(outcome));
   };
   return {
     name: 'ipmi',
     canCut: true,
     async status(signal) {
       const outcome = await chassis(['chassis', 'power', 'status'], signal);
-      if (outcome.code !== 0) return unread(`${wordsOf(outcome)} (${hintFor(outcome)})`);
+      if (outcome.code !== 0) return unread(msg`${wordsOf(outcome)} (${hintFor(outcome)})`);
       const reported = powerOf(outcome);
       if (reported !== 'on' && reported !== 'off')
-        return unread(`the controller responded: ${outcome.stdout.trim().slice(0, 200)}`);
-      return { power: reported, watts: await watts(chassis, signal), detail: `chassis power is ${reported}` };
+        return unread(msg`the controller responded: ${outcome.stdout.trim().slice(0, 200)}`);
+      return {
+        power: reported,
+        watts: await watts(chassis, signal),
+        detail: msg`chassis power is ${reported}`,
+      };
     },
     on: (signal) => power('on', signal),
     off: (how, signal) => power(how === 'gently' ? 'soft' : 'off', signal),

@@ -1,5 +1,11 @@
 import { connect } from 'node:net';
-import { LOCAL_POWER_LINE_MAX_BYTES, LocalPowerAnswer, type LocalPowerRequest } from '@drvs/contracts';
+import {
+  LOCAL_POWER_LINE_MAX_BYTES,
+  LocalPowerAnswer,
+  type LocalPowerRequest,
+  messageOf,
+  msg,
+} from '@drvs/contracts';
 import { CALL_WITHIN_MS, driverFailed, type PowerDriver, unread } from './power-driver.js';
 
 /** Containers get half a minute to end; the supervisor responds when they have. */
@@ -52,7 +58,7 @@ export function localSupervisor(path: string | null, node: string): PowerDriver 
     } catch (error) {
       throw driverFailed(
         'local',
-        `the supervisor does not respond: ${(error as Error).message}`,
+        msg`the supervisor does not respond: ${messageOf(error)}`,
         'See `drvs status`.',
         error,
       );
@@ -70,7 +76,7 @@ export function localSupervisor(path: string | null, node: string): PowerDriver 
     status: (signal) =>
       ask('status', signal).then(
         ({ power, detail }) => ({ power, watts: null, detail }),
-        (error: Error) => unread(error.message),
+        (error: Error) => unread(messageOf(error)),
       ),
     on: async (signal) => {
       await ask('on', signal);

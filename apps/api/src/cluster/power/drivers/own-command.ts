@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, unread } from './power-driver.js';
 import { runProgram } from './run-program.js';
@@ -43,7 +44,7 @@ export function ownCommand(
     const why = failure ?? `exit code ${code}${reported ? `: ${reported}` : ''}`;
     throw driverFailed(
       'command',
-      `${what} (${argv[0]}): ${why}`,
+      msg`${what} (${argv[0]}): ${why}`,
       'Run it by hand where the API runs, as its user.',
     );
   };
@@ -57,14 +58,14 @@ export function ownCommand(
       const word = stdout.trim().split(/\s/, 1)[0]?.toLowerCase();
       if (code !== 0)
         return unread(
-          failure ?? `the status command ended with exit code ${code}: ${stderr.trim().slice(0, 200)}`,
+          failure ?? msg`the status command ended with exit code ${code}: ${stderr.trim().slice(0, 200)}`,
         );
       if (word !== 'on' && word !== 'off')
-        return unread(`the status command printed ${JSON.stringify(stdout.slice(0, 80))}, not on or off`);
+        return unread(msg`the status command printed ${JSON.stringify(stdout.slice(0, 80))}, not on or off`);
       return {
         power: word,
         watts: await readWatts(run, settings, signal),
-        detail: `the status command says ${word}`,
+        detail: msg`the status command says ${word}`,
       };
     },
     on: (signal) => perform('on', settings.on, signal),

@@ -7,7 +7,7 @@ import {
 } from '@drvs/contracts';
 
 /** What a driver reads. `unknown`: it cannot read, or there was no response. */
-export type PowerReading = Pick<PowerReadingView, 'power' | 'watts' | 'detail'>;
+export type PowerReading = Pick<PowerReadingView, 'power' | 'watts'> & { detail: Localizable };
 
 /**
  * Switches one node. Each call ends within `CALL_WITHIN_MS`, also when nothing responds; done twice it has the effect
@@ -27,7 +27,7 @@ export interface PowerDriver {
 export const CALL_WITHIN_MS = 30_000;
 
 /** The reading of one that cannot be read: a fault of the meter is no statement about the node. */
-export const unread = (detail: string): PowerReading => ({ power: 'unknown', watts: null, detail });
+export const unread = (detail: Localizable): PowerReading => ({ power: 'unknown', watts: null, detail });
 
 export const driverFailed = (
   driver: PowerDriverName,

@@ -1,6 +1,7 @@
 import { request } from 'node:http';
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
+import { messageOf, msg } from '@drvs/contracts';
 import { driverFailed } from './power-driver.js';
 
 export interface RedfishEndpoint {
@@ -110,7 +111,7 @@ async function proven(endpoint: RedfishEndpoint, signal: AbortSignal): Promise<T
   socket.destroy();
   throw driverFailed(
     'redfish',
-    `${host}:${port} presented a certificate that does not match the pinned one (${seen})`,
+    msg`${host}:${port} presented a certificate that does not match the pinned one (${seen})`,
     'If its certificate was replaced on purpose, set the new pin with `drvs node power set`; otherwise the connection is being intercepted.',
   );
 }
@@ -132,7 +133,7 @@ function unreached({ host, port }: RedfishEndpoint, error: Error & { code?: stri
   const isTrust = /certificate|self.signed|unable to verify|altname/i.test(`${error.code} ${error.message}`);
   return driverFailed(
     'redfish',
-    `${host}:${port}: ${error.message}`,
+    msg`${host}:${port}: ${messageOf(error)}`,
     isTrust
       ? 'Give the SHA-256 of its certificate (pin) or the authority that signed it (authority).'
       : 'Is the management controller reachable from the API?',

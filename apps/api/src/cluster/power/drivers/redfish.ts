@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, type PowerReading, unread } from './power-driver.js';
 import { type RedfishEndpoint, type RedfishResponse, redfishRequest } from './redfish-client.js';
@@ -80,7 +81,7 @@ export function redfish(settings: RedfishSettings, password: string | undefined)
     status: (signal) =>
       within(signal, (service) => service.read()).catch((error: Error) => {
         if (signal.aborted) throw error;
-        return unread(error.message);
+        return unread(messageOf(error));
       }),
     on: (signal) => reset('on', signal),
     off: (how, signal) => reset(how, signal),
@@ -143,7 +144,11 @@ class Service {
     const reported = String(body.PowerState ?? '');
     const power =
       reported === 'On' || reported === 'PoweringOff' ? 'on' : reported === 'Off' ? 'off' : 'unknown';
-    return { power, watts: await this.#watts(body), detail: `PowerState is ${reported || 'not reported'}` };
+    return {
+      power,
+      watts: await this.#watts(body),
+      detail: msg`PowerState is ${reported || msg`not reported`}`,
+    };
   }
 
   /**
@@ -183,7 +188,7 @@ class Service {
     if (type !== undefined) return { target, type };
     throw driverFailed(
       'redfish',
-      `the system cannot be reset as ${RESETS[wish].join(' or ')}; it allows ${allowed?.join(', ')}`,
+      msg`the system cannot be reset as ${RESETS[wish].join(' or ')}; it allows ${allowed?.join(', ')}`,
       'Use another driver for this node.',
     );
   }
@@ -204,8 +209,8 @@ class Service {
       throw driverFailed(
         'redfish',
         system === undefined
-          ? `the service manages ${members.length} systems (${names.join(', ')}), and none is selected`
-          : `the service has no system ${system}, only ${names.join(', ') || 'none'}`,
+          ? msg`the service manages ${members.length} systems (${names.join(', ')}), and none is selected`
+          : msg`the service has no system ${system}, only ${names.join(', ') || 'none'}`,
         'Select one with the driver setting "system".',
       );
     }
@@ -297,5 +302,9 @@ function refused({ status, body }: RedfishResponse, what: string): Error {
       : status === 403
         ? 'The user may not do this: it needs the privilege ConfigureComponents.'
         : String(more[0]?.Resolution ?? 'See the log of the management controller.').slice(0, 300);
-  return driverFailed('redfish', `${what} returned status ${status}${reported ? `: ${reported}` : ''}`, hint);
+  return driverFailed(
+    'redfish',
+    msg`${what} returned status ${status}${reported ? `: ${reported}` : ''}`,
+    hint,
+  );
 }

@@ -1,6 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv4 } from 'node:net';
+import { messageOf, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, unread } from './power-driver.js';
 
@@ -62,7 +63,7 @@ export function wakeOnLan(
     } catch (error) {
       throw driverFailed(
         'wol',
-        `the packet for ${settings.mac} cannot be sent to ${settings.broadcast}:${settings.port}: ${(error as Error).message}`,
+        msg`the packet for ${settings.mac} cannot be sent to ${settings.broadcast}:${settings.port}: ${messageOf(error)}`,
         'The API must be on the network of the node, or a router must forward broadcasts.',
         error,
       );

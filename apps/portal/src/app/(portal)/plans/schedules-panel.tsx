@@ -11,6 +11,7 @@ import {
   RunScheduleMutation,
   SchedulesQuery,
 } from '@/graphql/schedules';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
@@ -32,6 +33,7 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
   const t = useTranslations('schedules');
   const tPlans = useTranslations('plans');
   const moment = useMoment();
+  const translate = useErrorText();
   const viewer = useViewer();
   const { data, error, refresh } = usePolledQuery(
     { query: SchedulesQuery, variables: { first: SHOWN } },
@@ -87,7 +89,7 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
                     <Text size="xs" c="dimmed">
                       {[
                         t.has(`outcomes.${lastOutcome}`) ? t(`outcomes.${lastOutcome}`) : lastOutcome,
-                        lastDetail,
+                        translate(schedule.lastDetailText ?? lastDetail),
                       ]
                         .filter(Boolean)
                         .join(': ')}

@@ -93,7 +93,7 @@ export function differenceOf(
     const now = byPath.get(file.path)?.find((each) => isSame(file, each));
     if (now === undefined) return msg`its open file ${file.path} was replaced after it was saved`;
     if (hasLostLocks && file.isLocked && now.version !== file.version)
-      return `${file.path} was locked when it was saved, and has been written since`;
+      return msg`${file.path} was locked when it was saved, and has been written since`;
   }
   return undefined;
 }

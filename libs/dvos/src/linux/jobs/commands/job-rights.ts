@@ -1,5 +1,5 @@
 /** Who may change a job, or read its output. */
-import { isContainerMethod, isGoverned } from '@drvs/contracts';
+import { isContainerMethod, isGoverned, msg } from '@drvs/contracts';
 import { JobDeps } from '../job-deps.js';
 import { JobError } from '../job-error.js';
 import { Job } from '../records/job-record.js';
@@ -35,7 +35,7 @@ export function requireOwnJobs(
         `job ${id} belongs to ${owner.name}`,
         people.rights.isManager(user) ? NO_MANAGER_HERE : undefined,
       );
-    people.rights.require(person, action, { owner, subject: `job ${id}` }, method);
+    people.rights.require(person, action, { owner, subject: msg`job ${id}` }, method);
   }
 }
 

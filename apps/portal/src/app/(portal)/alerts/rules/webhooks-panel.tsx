@@ -10,6 +10,7 @@ import {
   RedeliverWebhookMutation,
   TestWebhookMutation,
 } from '@/graphql/webhooks';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
@@ -43,13 +44,14 @@ export function WebhooksPanel({
   const [, change] = useMutation(ChangeWebhookMutation);
   const [, redeliver] = useMutation(RedeliverWebhookMutation);
   const [, remove] = useMutation(DeleteWebhookMutation);
+  const translate = useErrorText();
 
   const tryIt = async ({ id }: Webhook) => {
     const { data, error } = await test({ id });
     const response = data?.testWebhook;
     if (error) notifyFailure(t('failed'), error);
     else if (response?.delivered) notifyDone(t('delivered', { time: duration(response.milliseconds) }));
-    else notifyDone(t('notDelivered'), response?.error ?? String(response?.status ?? ''));
+    else notifyDone(t('notDelivered'), translate(response?.errorText ?? response?.error ?? ''));
   };
   const done = (asked: Promise<{ error?: CombinedError }>) =>
     notifyOutcome(asked, t('failed')).then(onChanged);
@@ -89,7 +91,7 @@ export function WebhooksPanel({
                 {stateOf(webhook)}
                 {webhook.enabled && webhook.lastError && (
                   <Text size="xs" c="dimmed">
-                    {webhook.lastError}
+                    {translate(webhook.lastErrorText ?? webhook.lastError)}
                   </Text>
                 )}
               </td>

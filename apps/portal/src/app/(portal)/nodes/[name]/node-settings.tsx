@@ -18,6 +18,7 @@ import {
   TestNodePowerMutation,
   UncordonNodeMutation,
 } from '@/graphql/node-settings';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Dialog } from '@/parts/dialog';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
@@ -178,6 +179,7 @@ function CommandDialog({
   const [, uncordon] = useMutation(UncordonNodeMutation);
   const [, test] = useMutation(TestNodePowerMutation);
   const [, remove] = useMutation(RemoveLostNodeMutation);
+  const translate = useErrorText();
   const acts = {
     cordon: () => cordon({ node }),
     uncordon: () => uncordon({ node }),
@@ -190,7 +192,7 @@ function CommandDialog({
           <Group role="status">
             <StateBadge state={reading.power} />
             <Text size="sm">
-              {reading.detail} ({reading.milliseconds} ms)
+              {translate(reading.detailText ?? reading.detail)} ({reading.milliseconds} ms)
             </Text>
           </Group>
         ),
