@@ -21,3 +21,7 @@ test.each(['10.234', '10,234', '10.000', '35.123.456', '1.0234E+04', '1E+11'])(
     );
   },
 );
+
+test.each(['NaN', 'NA', 'NULL'])('the missing value %s does not become a user name', async (text) => {
+  expect((await entryOf(text)).fault?.error.message).toBe(`"${text}" stands for a missing value`);
+});

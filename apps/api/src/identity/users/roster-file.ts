@@ -47,6 +47,8 @@ const NO_PERSON =
 const SUMMARY = /^((sub)?total(e?s)?|average|promedio)$/i;
 /** A number with thousands separators or an exponent, as a spreadsheet formats a student number. */
 const FORMATTED_NUMBER = /^\d{1,3}([.,]\d{3})+([.,]\d+)?$|^\d([.,]\d+)?e\+\d+$/;
+/** What pandas, R and SQL write for a missing value. In lower case, each is a valid user name. */
+const MISSING = /^(NaN|NA|NULL)$/;
 const TEAM_WORD = /^(team|equipo|group|grupo)\b/i;
 
 export async function readRoster(
@@ -120,6 +122,12 @@ function entryOf(
       'username',
       msg`"${cells.username?.text}" is a formatted number, not a user name`,
       msg`Format the column as text, with all digits and no separators.`,
+    );
+  if (MISSING.test(cells.username?.text ?? ''))
+    refuse(
+      'username',
+      msg`"${cells.username?.text}" stands for a missing value`,
+      msg`Give the user name, in lower case.`,
     );
   const suggestion = suggestName(name.split('@')[0]!);
   check(
