@@ -281,6 +281,7 @@ const ONCE_FAILED = [
   ['resizing', 'a restore of the database of that moment'],
   ['shrinking', 'a restore of an earlier database'],
   ['shrinking', "the loss of the primary's node"],
+  ['shrinking', 'the loss of the other node'],
   ['lent', 'a restore of the database of that moment'],
 ];
 const others = ALL.filter((pair) => !ONCE_FAILED.some((each) => String(each) === String(pair)));

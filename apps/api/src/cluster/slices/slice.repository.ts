@@ -152,9 +152,12 @@ export const sliceRepository = {
       WHERE drvm_id = ${drvmId}::uuid AND (id = ${id}::uuid OR incoming IS NOT NULL)`;
   },
 
-  /** A slice that was leaving stays, under a new index. */
+  /** A slice that was leaving stays, under a new index. It is parked until its container starts. */
   async readmit(tx: Writer, id: string, index: number): Promise<void> {
-    await tx.slice.update({ where: { id }, data: { index, leaving: false } });
+    await tx.slice.update({
+      where: { id },
+      data: { index, leaving: false, parking: 'empty', containerState: 'parked' },
+    });
   },
 
   /** Fails when the slice is gone. */

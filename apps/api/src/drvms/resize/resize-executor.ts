@@ -204,9 +204,8 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
         return;
       case 'remove':
         await this.#readmit(drvmId, sliceId);
-        await this.slices.add(
-          { drvmId, nodeId, guaranteed: change.before.guaranteed, ceiling: change.before.ceiling },
-          options,
+        await this.work.unlessDown(nodeId, options, (own) =>
+          this.slices.add({ drvmId, nodeId, ...change.before }, own),
         );
     }
   }
