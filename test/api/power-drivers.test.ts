@@ -2,6 +2,7 @@ import { createSocket } from 'node:dgram';
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { msg } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { IpmiSettings, ipmi } from '../../apps/api/src/cluster/power/drivers/ipmi.js';
 import { CommandSettings, ownCommand } from '../../apps/api/src/cluster/power/drivers/own-command.js';
@@ -118,7 +119,9 @@ esac
     const status = await driver({ status: [script, 'status'], watts: [script, 'watts'] }).status(signal);
     expect(status).toMatchObject({ power: 'on', watts: 41.5 });
     expect((await driver({ status: [script, 'odd'] }).status(signal)).power).toBe('unknown');
-    expect((await driver({ status: [script, 'fail'] }).status(signal)).detail).toContain('exit code 7');
+    expect(String((await driver({ status: [script, 'fail'] }).status(signal)).detail)).toContain(
+      'exit code 7',
+    );
     expect(driver().canCut).toBe(false);
     expect(driver({ status: [script, 'status'] }).canCut).toBe(true);
   });
@@ -220,7 +223,11 @@ describe('Redfish', () => {
   test('opens a session, resets as the service allows, and closes its session', async () => {
     await driver().on(signal);
     expect(service.resets).toEqual(['On']);
-    expect(await driver().status(signal)).toEqual({ power: 'on', watts: 123, detail: 'PowerState is On' });
+    expect(await driver().status(signal)).toEqual({
+      power: 'on',
+      watts: 123,
+      detail: msg`PowerState is ${'On'}`,
+    });
     await driver().off('gently', signal);
     await driver().on(signal);
     await driver().cycle(signal);

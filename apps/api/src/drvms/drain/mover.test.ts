@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
 import { between, Mover } from './mover.js';
 
@@ -35,7 +35,7 @@ function site(count = 1, { dvos, deadlineMs = Infinity, ...more } = {}) {
     withinMs: 60_000,
     operationLeftMs: () => deadlineMs - world.nowMs,
     signal: stop.signal,
-    log: (line) => world.log.push(line),
+    log: (line) => world.log.push(String(line)),
     ...more,
   };
   const work = {
@@ -96,7 +96,7 @@ describe.each(['move', 'moveIfNeeded', 'moveAll'])('%s', (method) => {
     const world = contested('c');
     const expected = {
       move: { code: 'MigrationUnderWay' },
-      moveIfNeeded: { skipped: 'process 1 has gone to c meanwhile' },
+      moveIfNeeded: { skipped: msg`process ${1} has gone to ${'c'} meanwhile` },
       moveAll: { moved: { processes: 0 }, stuck: [] },
     };
     expect(await world[method]().catch((error) => error)).toMatchObject(expected[method]);
@@ -210,7 +210,7 @@ describe('a planned move', () => {
   it('sends no request for a process that is on its target', async () => {
     const world = site();
     world.rows[0].node = 'b';
-    expect(await world.moveIfNeeded()).toEqual({ skipped: 'process 1 is on b already' });
+    expect(await world.moveIfNeeded()).toEqual({ skipped: msg`process ${1} is on ${'b'} already` });
     expect(world.requests).toEqual([]);
   });
 
@@ -219,7 +219,7 @@ describe('a planned move', () => {
     world.onRequest = () => refuse('MigrationFailed');
     await expect(world.moveIfNeeded()).rejects.toThrow('it stays on a: refused');
     world.onRequest = () => world.rows.pop() && refuse('MigrationFailed');
-    expect(await world.moveIfNeeded()).toEqual({ skipped: 'process 1 has ended' });
+    expect(await world.moveIfNeeded()).toEqual({ skipped: msg`process ${1} has ended` });
   });
 });
 

@@ -64,5 +64,7 @@ test.each([
   [{ down: [1] }, 'no-replica', 'node1'],
   [{ reachable: [0, 1], containerState: 'degraded' }, 'no-quorum', 'node2'],
 ])('%j is reported as %s', (given, reason, words) => {
-  expect(judge(given)).toEqual({ isProtected: false, reason, detail: expect.stringContaining(words) });
+  const { detailText, ...protection } = judge(given);
+  expect(protection).toEqual({ isProtected: false, reason, detail: expect.stringContaining(words) });
+  expect(String(detailText)).toBe(protection.detail);
 });

@@ -261,6 +261,7 @@ test.each([
   await saveAndWait();
   expect(await call('archive.commitImport')).toEqual({
     warnings: [expect.stringContaining('saved jobs that lost their checkpoints: 1')],
+    warningTexts: [expect.objectContaining({ values: ['1'] })],
   });
   await failOver();
   await reaches(outcome.state);

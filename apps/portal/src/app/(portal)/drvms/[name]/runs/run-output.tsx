@@ -94,7 +94,7 @@ function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
   const tOutput = useTranslations('output');
   const { bytes } = useAmounts();
   const translate = useErrorText();
-  const { number, command, state, reason, outputBytes, lostBytes } = run;
+  const { number, command, state, reason, cause, outputBytes, lostBytes } = run;
   const [{ data, error }, ask] = useQuery({
     query: RunOutputQuery,
     variables: { drvm, run: number },
@@ -102,8 +102,10 @@ function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
   });
   const title = t('outputOf', { number });
   const isCutOff = state === 'stopped' || state === 'lost';
+  // The reason of a failure has no id, so the catalog translates its cause.
+  const why = cause && translate(cause) !== cause ? cause : reason;
   const notes = [
-    isCutOff ? t(state === 'stopped' ? 'stoppedNote' : 'lostNote') : reason && translate(reason),
+    isCutOff ? t(state === 'stopped' ? 'stoppedNote' : 'lostNote') : why && translate(why),
     lostBytes > 0 && t('partlyKept', { kept: bytes(outputBytes - lostBytes), all: bytes(outputBytes) }),
     data && data.runOutput.length > SHOWN_CHARACTERS && t('partlyShown'),
   ];
