@@ -66,5 +66,6 @@ test.each([
 ])('%j is reported as %s', (given, reason, words) => {
   const { detailText, ...protection } = judge(given);
   expect(protection).toEqual({ isProtected: false, reason, detail: expect.stringContaining(words) });
-  expect(String(detailText)).toBe(protection.detail);
+  // A text without values is its own id.
+  expect(detailText?.toString()).toBe(given.epoch === undefined ? protection.detail : undefined);
 });

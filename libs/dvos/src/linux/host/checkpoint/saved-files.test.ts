@@ -141,7 +141,9 @@ describe('a restored file', () => {
 
   test('must be unchanged if the task has lost its lock on it', () => {
     expect(compare({}, { hasLostLocks: true })).toBeUndefined();
-    expect(compare({ version: '9@12' }, { hasLostLocks: true })).toContain('locked when it was saved');
+    expect(String(compare({ version: '9@12' }, { hasLostLocks: true }))).toContain(
+      'locked when it was saved',
+    );
   });
 });
 
