@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { ExpiryNotices } from '../../apps/portal/src/shell/expiry-notices.js';
+import ExpiryNotices from '../../apps/portal/src/shell/expiry-notices.js';
 import { screen, show, user } from './support/show.js';
 
 const at = '2027-07-15T12:00:00.000Z';

@@ -1,8 +1,8 @@
 import { DrvsError, msg, verdictOf } from '@drvs/contracts';
 import { adviceFor } from '@drvs/policy';
 import { describe, expect, it } from '@jest/globals';
-import { DepartmentDialog } from '../../apps/portal/src/app/(portal)/departments/department-dialog.js';
-import { HealthPanel } from '../../apps/portal/src/app/(portal)/nodes/health-panel.js';
+import DepartmentDialog from '../../apps/portal/src/app/(portal)/departments/department-dialog.js';
+import HealthPanel from '../../apps/portal/src/app/(portal)/nodes/health-panel.js';
 import { Refusal } from '../../apps/portal/src/parts/refusal.js';
 import { Rejected } from '../../apps/portal/src/parts/rejected.js';
 import { fill, screen, show, user, waitFor } from './support/show.js';

@@ -12,7 +12,7 @@ const CHOICES = {
 export type GuestValues = Partial<Record<keyof typeof CHOICES | 'userData', string>>;
 
 /** The hardware and cloud-init data of guests. The default image has no choice of hardware. */
-export function GuestFields({
+export default function GuestFields({
   values,
   hasImage,
   isNew = true,

@@ -33,7 +33,7 @@ const ROW_STEPS = 10;
 const MARKED = /^(process\.migrate|drvm\.|plan\.apply|node\.)/;
 
 /** CPU and memory of a DRVM on each of its nodes, or of a node, over a period of up to a year, with marks for what was done meanwhile. */
-export function HistoryPanel({
+export default function HistoryPanel({
   subject,
   operations,
 }: {

@@ -3,7 +3,7 @@ import { Button, Group, Paper, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 
 /** Over the page, which stays as it is until one has taken along what was typed there. */
-export function RightsChanged({ role, tenant }: { role: string; tenant: string | null }) {
+export default function RightsChanged({ role, tenant }: { role: string; tenant: string | null }) {
   const t = useTranslations('session');
   const tRoles = useTranslations('shell.roles');
   return (

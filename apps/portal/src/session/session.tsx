@@ -12,12 +12,8 @@ import { Trouble } from '@/parts/trouble';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { ViewerContext } from './viewer-context';
 
-const SignInAgain = dynamic(() => import('./sign-in-again').then((loaded) => loaded.SignInAgain), {
-  ssr: false,
-});
-const RightsChanged = dynamic(() => import('./rights-changed').then((loaded) => loaded.RightsChanged), {
-  ssr: false,
-});
+const SignInAgain = dynamic(() => import('./sign-in-again'), { ssr: false });
+const RightsChanged = dynamic(() => import('./rights-changed'), { ssr: false });
 
 /** Who is signed in. Only below SessionGate. */
 export function useViewer(): Me['me'] {

@@ -6,7 +6,7 @@ import { BASE_PATH } from '@/graphql/addresses';
 import { SignInForm } from './sign-in-form';
 
 /** Over the page, which stays as it is: what was typed there can be sent afterwards. */
-export function SignInAgain({ name, onDone }: { name: string; onDone: () => void }) {
+export default function SignInAgain({ name, onDone }: { name: string; onDone: () => void }) {
   const t = useTranslations('session');
   const [password, setPassword] = useState('');
   const buttons = (isSending: boolean) => (

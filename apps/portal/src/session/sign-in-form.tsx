@@ -11,7 +11,7 @@ import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import { CodeField } from './code-field';
 
-const TotpSetup = dynamic(() => import('./totp-setup').then((loaded) => loaded.TotpSetup), { ssr: false });
+const TotpSetup = dynamic(() => import('./totp-setup'), { ssr: false });
 
 /** Signs in with what was typed into `children`. It asks for a one-time code, or has one set up, when the API needs that. */
 export function SignInForm({

@@ -11,7 +11,7 @@ import { ShownOnce } from '@/parts/shown-once';
 import { CodeField } from './code-field';
 
 /** The password, then the secret with a first code, then the recovery codes. */
-export function TotpSetup({
+export default function TotpSetup({
   name,
   knownPassword,
   lead,

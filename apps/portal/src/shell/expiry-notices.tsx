@@ -12,7 +12,7 @@ const MAX_SHOWN = 3;
 const MAX_DISMISSED = 200;
 
 /** Leases that end soon, and DRVMs that will be or have been deleted. This browser remembers what was dismissed. */
-export function ExpiryNotices(): ReactNode {
+export default function ExpiryNotices(): ReactNode {
   const t = useTranslations('shell.expiry');
   const format = useFormatter();
   const [kept, keep] = useKept('drvs-dismissed-notices');

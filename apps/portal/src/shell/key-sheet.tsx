@@ -6,7 +6,7 @@ import { Table } from '@/parts/table';
 import { usePlaces } from './places';
 
 /** All that is reached by keys alone. Loaded when it is asked for. */
-export function KeySheet({ onClose }: { onClose: () => void }) {
+export default function KeySheet({ onClose }: { onClose: () => void }) {
   const t = useTranslations('palette');
   const tShell = useTranslations('shell');
   const places = usePlaces();

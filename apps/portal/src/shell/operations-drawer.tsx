@@ -11,9 +11,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { usePopover } from '@/parts/use-popover';
 import classes from './operations-drawer.module.css';
 
-const OperationsPanel = dynamic(() => import('./operations-panel').then((loaded) => loaded.OperationsPanel), {
-  ssr: false,
-});
+const OperationsPanel = dynamic(() => import('./operations-panel'), { ssr: false });
 const LOOKED_AT = 20;
 const REFRESH_MS = 5_000;
 

@@ -16,7 +16,7 @@ const SHOWN = 8;
 const REFRESH_MS = 2_000;
 
 /** The last operations, in short. @param onLeave when one goes to a screen from here */
-export function OperationsPanel({
+export default function OperationsPanel({
   onLeave,
   onRetry,
 }: {

@@ -26,9 +26,7 @@ import { SiteNotices, SupportLink } from './site-notices';
 import { ViewAsBanner } from './view-as-banner';
 import { WaitingRequests } from './waiting-requests';
 
-const ExpiryNotices = dynamic(() => import('./expiry-notices').then((loaded) => loaded.ExpiryNotices), {
-  ssr: false,
-});
+const ExpiryNotices = dynamic(() => import('./expiry-notices'), { ssr: false });
 
 /** Screens that have no entry of their own stand below that from which they are reached. */
 const BELOW: Readonly<Record<string, string>> = { '/what-if': '/plans' };

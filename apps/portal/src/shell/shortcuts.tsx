@@ -9,10 +9,8 @@ import { useEffect, useRef, useState } from 'react';
 import { leave } from '@/parts/leave';
 import { usePlaces } from './places';
 
-const LazyPalette = dynamic(() => import('./lazy-palette').then((loaded) => loaded.LazyPalette), {
-  ssr: false,
-});
-const KeySheet = dynamic(() => import('./key-sheet').then((loaded) => loaded.KeySheet), { ssr: false });
+const LazyPalette = dynamic(() => import('./lazy-palette'), { ssr: false });
+const KeySheet = dynamic(() => import('./key-sheet'), { ssr: false });
 /** After `g`, the letter of a place must come within this. */
 const SEQUENCE_MS = 1_500;
 

@@ -22,7 +22,7 @@ const THICK = 22;
  * DRVMs above, the nodes that serve them below: a line for what each holds of each, the thicker the more of the node it
  * is. The same figures as the map's, which reads aloud; here the lines are described by their titles.
  */
-export function ClusterGraph({ nodes, metric }: { nodes: ClusterFieldsFragment[]; metric: Metric }) {
+export default function ClusterGraph({ nodes, metric }: { nodes: ClusterFieldsFragment[]; metric: Metric }) {
   const t = useTranslations('cluster');
   const tStates = useTranslations('states');
   const { amount, amounts } = useAmounts();

@@ -26,20 +26,18 @@ const VIEWS = ['map', 'graph'] as const;
 /** Nodes of a page, as the API gives them. */
 const NODES_SHOWN = 50;
 const SEARCH_AFTER_MS = 300;
-const ClusterGraph = dynamic(() => import('./cluster-graph').then((loaded) => loaded.ClusterGraph), {
+const ClusterGraph = dynamic(() => import('./cluster-graph'), {
   ssr: false,
   loading: () => <Skeleton h={290} />,
 });
 
-const DepartmentHome = dynamic(() => import('./department-home').then((loaded) => loaded.DepartmentHome), {
+const DepartmentHome = dynamic(() => import('./department-home'), {
   ssr: false,
   loading: () => <Skeleton h={240} />,
 });
-const PoolTile = dynamic(() => import('./pool-tile').then((loaded) => loaded.PoolTile), { ssr: false });
-const SetupSteps = dynamic(() => import('./setup-steps').then((loaded) => loaded.SetupSteps), { ssr: false });
-const EnrolDialog = dynamic(() => import('./enrol-dialog').then((loaded) => loaded.EnrolDialog), {
-  ssr: false,
-});
+const PoolTile = dynamic(() => import('./pool-tile'), { ssr: false });
+const SetupSteps = dynamic(() => import('./setup-steps'), { ssr: false });
+const EnrolDialog = dynamic(() => import('./enrol-dialog'), { ssr: false });
 
 /** What the cluster has, who holds it, and how much of it is in use: now, or at a moment of the last day. */
 export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {

@@ -24,7 +24,7 @@ const STEP_SECONDS = 60;
 const MAX_COUNTED = 99;
 
 /** A department's overview: how much of its quota is left, how its DRVMs are, what is wrong, what it used. */
-export function DepartmentHome({ used }: { used: Record<Metric, number> }) {
+export default function DepartmentHome({ used }: { used: Record<Metric, number> }) {
   const t = useTranslations('departmentHome');
   const tCluster = useTranslations('cluster');
   const viewer = useViewer();

@@ -30,7 +30,7 @@ const COMMANDS = {
 type Method = keyof typeof COMMANDS;
 
 /** What is run on a host so that it joins; its token serves one node, once. */
-export function EnrolDialog({ onClose }: { onClose: () => void }) {
+export default function EnrolDialog({ onClose }: { onClose: () => void }) {
   const t = useTranslations('enrol');
   const moment = useMoment();
   const [method, setMethod] = useState<Method>('package');

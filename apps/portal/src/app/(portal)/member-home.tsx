@@ -19,14 +19,12 @@ import { DepartmentSwitch } from '../../session/department-switch';
 import { CreateOwnDialog } from './create-own-dialog';
 import { DrvmCard } from './drvm-card';
 
-const ReceiptsPanel = dynamic(() => import('./receipts-panel').then((loaded) => loaded.ReceiptsPanel), {
-  ssr: false,
-});
+const ReceiptsPanel = dynamic(() => import('./receipts-panel'), { ssr: false });
 
 const REFRESH_MS = 3_000;
 
 /** A member's DRVMs: their own, those shared with them, and those of the whole department. */
-export function MemberHome() {
+export default function MemberHome() {
   const t = useTranslations('home');
   const { amounts } = useAmounts();
   const { data, error, refresh } = usePolledQuery({ query: HomeQuery }, REFRESH_MS);

@@ -10,7 +10,7 @@ import { PoolMeter } from './storage/pool-meter';
 const REFRESH_MS = 30_000;
 
 /** The storage pools, which the nodes' own disks do not include. */
-export function PoolTile(): ReactNode {
+export default function PoolTile(): ReactNode {
   const t = useTranslations('storage');
   const { data } = usePolledQuery({ query: PoolsQuery }, REFRESH_MS);
   return data?.pools.map((pool) => (

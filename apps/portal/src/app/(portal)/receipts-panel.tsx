@@ -15,7 +15,7 @@ import { contentOf } from './drvms/[name]/files/file-requests';
 const REFRESH_MS = 15_000;
 
 /** What was collected from a student at each deadline, and what the teacher has returned. */
-export function ReceiptsPanel(): ReactNode {
+export default function ReceiptsPanel(): ReactNode {
   const t = useTranslations('home.receipts');
   const moment = useMoment();
   const { data } = usePolledQuery({ query: ReceiptsQuery }, REFRESH_MS);

@@ -11,7 +11,7 @@ import { SmallButton } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 /** What a new cluster still lacks, until it has a DRVM or the list is dismissed. */
-export function SetupSteps({ nodes }: { nodes: number }): ReactNode {
+export default function SetupSteps({ nodes }: { nodes: number }): ReactNode {
   const t = useTranslations('setup');
   const [isDismissed, setDismissed] = useState(() => document.cookie.includes(`${SETUP_COOKIE}=`));
   const { data } = usePolledQuery({ query: SetupQuery, pause: isDismissed });

@@ -3,7 +3,7 @@ import dynamic from 'next/dynamic';
 import { useViewer } from '@/session/session';
 import { ClusterScreen } from './cluster-screen';
 
-const MemberHome = dynamic(() => import('./member-home').then((loaded) => loaded.MemberHome));
+const MemberHome = dynamic(() => import('./member-home'));
 
 /** Members start at their own DRVMs, everyone else at the cluster. */
 export function StartScreen({ areStepsAside }: { areStepsAside: boolean }) {

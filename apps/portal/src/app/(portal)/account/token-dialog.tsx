@@ -17,7 +17,7 @@ const LIVES = ['30', '90', '365', ''] as const;
 const LEVELS = ['view', 'use', 'manage'] as const;
 
 /** A token for a program. Administrators may give it fewer rights than they have. */
-export function TokenDialog(ends: DialogEnds) {
+export default function TokenDialog(ends: DialogEnds) {
   const t = useTranslations('account');
   const viewer = useViewer();
   const mayChoose = mayManageDrvms(viewer.role);

@@ -15,9 +15,7 @@ import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 
-const TokenDialog = dynamic(() => import('./token-dialog').then((loaded) => loaded.TokenDialog), {
-  ssr: false,
-});
+const TokenDialog = dynamic(() => import('./token-dialog'), { ssr: false });
 const SHOWN = 200;
 
 /** What programs sign in with, in force now. */

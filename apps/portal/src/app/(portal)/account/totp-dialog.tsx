@@ -7,11 +7,11 @@ import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { CodeField } from '@/session/code-field';
 import { useViewer } from '@/session/session';
-import { RecoveryCodes, TotpSetup } from '@/session/totp-setup';
+import TotpSetup, { RecoveryCodes } from '@/session/totp-setup';
 
 export type TotpAction = 'setUp' | 'renew' | 'turnOff';
 
-export function TotpDialog({ action, onClose }: { action: TotpAction; onClose: () => void }) {
+export default function TotpDialog({ action, onClose }: { action: TotpAction; onClose: () => void }) {
   const t = useTranslations('totp');
   const { name } = useViewer();
   const [code, setCode] = useState('');

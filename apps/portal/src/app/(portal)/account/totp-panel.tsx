@@ -7,7 +7,7 @@ import { Section } from '@/parts/section';
 import { Tag } from '@/parts/tag';
 import type { TotpAction } from './totp-dialog';
 
-const TotpDialog = dynamic(() => import('./totp-dialog').then((loaded) => loaded.TotpDialog), { ssr: false });
+const TotpDialog = dynamic(() => import('./totp-dialog'), { ssr: false });
 
 export function TotpPanel({ isOn, onChange }: { isOn: boolean; onChange: () => void }) {
   const t = useTranslations('totp');

@@ -8,13 +8,8 @@ import { seesAudit, useViewer } from '@/session/session';
 import { EventLog } from './event-log';
 
 const VIEWS = ['events', 'audit'] as const;
-const AuditUpkeep = dynamic(() => import('./audit-upkeep').then((loaded) => loaded.AuditUpkeep), {
-  ssr: false,
-});
-const AuditLog = dynamic(() => import('./audit-log').then((loaded) => loaded.AuditLog), {
-  ssr: false,
-  loading: () => <Skeleton h={240} />,
-});
+const AuditUpkeep = dynamic(() => import('./audit-upkeep'), { ssr: false });
+const AuditLog = dynamic(() => import('./audit-log'), { ssr: false, loading: () => <Skeleton h={240} /> });
 
 /** What happened by itself or was done, and who did it. */
 export function ActivityScreen() {

@@ -32,7 +32,7 @@ const inWords = (details: string): string =>
     .join(' · ');
 
 /** Who did what, by name, the newest first: also what a supra-administrator saw as a department. */
-export function AuditLog() {
+export default function AuditLog() {
   const t = useTranslations('activity');
   const moment = useMoment();
   return (

@@ -12,7 +12,7 @@ import { SmallButton } from '@/parts/small';
 import { useViewer } from '@/session/session';
 
 /** Verifies the audit log's hash chain, and archives its old entries. */
-export function AuditUpkeep(): ReactNode {
+export default function AuditUpkeep(): ReactNode {
   const t = useTranslations('activity.upkeep');
   const { role } = useViewer();
   const [{ data, error, fetching }, verify] = useMutation(VerifyAuditMutation);

@@ -10,7 +10,7 @@ import { Section } from '@/parts/section';
 import { Note, SmallButton } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
-export function CourseQuotasPanel(): ReactNode {
+export default function CourseQuotasPanel(): ReactNode {
   const t = useTranslations('courses.quotas');
   const tConfirm = useTranslations('confirm');
   const { data, refresh } = usePolledQuery({ query: CourseQuotasQuery });

@@ -17,10 +17,7 @@ import { Trouble } from '@/parts/trouble';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { courseHref } from './course-href';
 
-const CourseQuotasPanel = dynamic(
-  () => import('./course-quotas-panel').then((loaded) => loaded.CourseQuotasPanel),
-  { ssr: false },
-);
+const CourseQuotasPanel = dynamic(() => import('./course-quotas-panel'), { ssr: false });
 
 const REFRESH_MS = 10_000;
 const coursesOf = ({ courses }: QueryData) => courses;

@@ -8,7 +8,7 @@ type Row = Roster['rows'][number];
 const MAX_ABSENT_SHOWN = 10;
 
 /** A roster's people and DRVMs, before or after its import. */
-export function RosterPreview({
+export default function RosterPreview({
   roster,
   maxHeight,
   isStale,

@@ -9,7 +9,7 @@ import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 
 /** Which kinds of DVOS with native programs a department's own users may create. */
-export function AllowedDvosDialog({
+export default function AllowedDvosDialog({
   department,
   ...ends
 }: DialogEnds & { department: DepartmentFieldsFragment }) {

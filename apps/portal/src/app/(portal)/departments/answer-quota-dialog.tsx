@@ -29,7 +29,7 @@ const row = (name: string, cell: (metric: Metric) => string) => (
 );
 
 /** Shows the request beside the department's quota and the cluster's free resources. */
-export function AnswerQuotaDialog({
+export default function AnswerQuotaDialog({
   request,
   department,
   onClose,

@@ -12,7 +12,7 @@ import { Refusal } from '@/parts/refusal';
 import { AmountFields, amountsOf, typedOf } from './amount-fields';
 
 /** A department asks for more than its quota allows, and gives a reason. */
-export function AskQuotaDialog({
+export default function AskQuotaDialog({
   departments,
   onClose,
   onDone,

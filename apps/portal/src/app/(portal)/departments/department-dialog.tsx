@@ -12,7 +12,7 @@ import { editsOf } from '@/parts/use-edits';
 import { AmountFields, limitsOf, typedOf } from './amount-fields';
 
 /** A department and its quota; an empty field is no limit. @param department whose quota is changed; null: a new one */
-export function DepartmentDialog({
+export default function DepartmentDialog({
   department,
   ...ends
 }: DialogEnds & { department: DepartmentFieldsFragment | null }) {

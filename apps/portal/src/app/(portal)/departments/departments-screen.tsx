@@ -25,15 +25,9 @@ import { PeoplePanel } from './people-panel';
 import { QuotaRequests } from './quota-requests';
 import { ViewAsButton } from './view-as-button';
 
-const DepartmentDialog = dynamic(
-  () => import('./department-dialog').then((loaded) => loaded.DepartmentDialog),
-  { ssr: false },
-);
-const AllowedDvosDialog = dynamic(
-  () => import('./allowed-dvos-dialog').then((loaded) => loaded.AllowedDvosDialog),
-  { ssr: false },
-);
-const UserDialog = dynamic(() => import('./user-dialog').then((loaded) => loaded.UserDialog), { ssr: false });
+const DepartmentDialog = dynamic(() => import('./department-dialog'), { ssr: false });
+const AllowedDvosDialog = dynamic(() => import('./allowed-dvos-dialog'), { ssr: false });
+const UserDialog = dynamic(() => import('./user-dialog'), { ssr: false });
 
 type Asked =
   | { about: 'department'; department: DepartmentFieldsFragment | null }

@@ -19,7 +19,7 @@ import { useViewer } from '@/session/session';
 const BYTE_ORDER_MARK = '\u{feff}';
 
 /** Adds the people of a file to a department, and hands over their passwords once. */
-export function ImportPeopleDialog({
+export default function ImportPeopleDialog({
   departments,
   onClose,
 }: {

@@ -13,7 +13,7 @@ import type { Person } from './person-menu';
 export type PeopleAction =
   'group' | 'expire' | 'restrict' | 'unrestrict' | 'allowLink' | 'enable' | 'disable' | 'remove';
 
-export function PeopleBulkDialog({
+export default function PeopleBulkDialog({
   action,
   people,
   onClose,

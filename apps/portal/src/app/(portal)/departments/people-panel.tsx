@@ -14,17 +14,9 @@ import type { PeopleAction } from './people-bulk-dialog';
 import { type Person, type PersonAction, PersonMenu } from './person-menu';
 import { ViewAsButton } from './view-as-button';
 
-const PersonDialog = dynamic(() => import('./person-dialog').then((loaded) => loaded.PersonDialog), {
-  ssr: false,
-});
-const PeopleBulkDialog = dynamic(
-  () => import('./people-bulk-dialog').then((loaded) => loaded.PeopleBulkDialog),
-  { ssr: false },
-);
-const ImportPeopleDialog = dynamic(
-  () => import('./import-people-dialog').then((loaded) => loaded.ImportPeopleDialog),
-  { ssr: false },
-);
+const PersonDialog = dynamic(() => import('./person-dialog'), { ssr: false });
+const PeopleBulkDialog = dynamic(() => import('./people-bulk-dialog'), { ssr: false });
+const ImportPeopleDialog = dynamic(() => import('./import-people-dialog'), { ssr: false });
 
 const ACTIONS: readonly PeopleAction[] = [
   'group',

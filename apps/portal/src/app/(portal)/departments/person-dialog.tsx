@@ -15,7 +15,7 @@ import { ProfileDialog } from './profile-dialog';
 import { RoleDialog } from './role-dialog';
 
 /** The dialog of what was chosen in a user's menu. */
-export function PersonDialog({
+export default function PersonDialog({
   action,
   person,
   departments,

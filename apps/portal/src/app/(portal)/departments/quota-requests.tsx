@@ -15,13 +15,8 @@ import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 
-const AskQuotaDialog = dynamic(() => import('./ask-quota-dialog').then((loaded) => loaded.AskQuotaDialog), {
-  ssr: false,
-});
-const AnswerQuotaDialog = dynamic(
-  () => import('./answer-quota-dialog').then((loaded) => loaded.AnswerQuotaDialog),
-  { ssr: false },
-);
+const AskQuotaDialog = dynamic(() => import('./ask-quota-dialog'), { ssr: false });
+const AnswerQuotaDialog = dynamic(() => import('./answer-quota-dialog'), { ssr: false });
 const SHOWN = 50;
 const REFRESH_MS = 10_000;
 

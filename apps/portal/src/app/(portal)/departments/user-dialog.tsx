@@ -13,7 +13,10 @@ import { useViewer } from '@/session/session';
 import { LinkForm } from './link-form';
 
 /** A new person. They are invited to choose a password, or the system makes one and shows it once. */
-export function UserDialog({ departments, ...ends }: DialogEnds & { departments: readonly string[] }) {
+export default function UserDialog({
+  departments,
+  ...ends
+}: DialogEnds & { departments: readonly string[] }) {
   const t = useTranslations('departments');
   const viewer = useViewer();
   const [profile, setProfile] = useState<Profile>({});

@@ -12,7 +12,7 @@ const MUTATIONS = {
 };
 export type DrvmAction = keyof typeof MUTATIONS;
 
-export function DrvmBulkDialog({
+export default function DrvmBulkDialog({
   action,
   drvms,
   onClose,

@@ -23,12 +23,9 @@ import { Trouble } from '@/parts/trouble';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { useDrvmActions } from './use-drvm-actions';
 
-const ImportDrvmsDialog = dynamic(
-  () => import('../templates/import-drvms-dialog').then((loaded) => loaded.ImportDrvmsDialog),
-  { ssr: false },
-);
+const ImportDrvmsDialog = dynamic(() => import('../templates/import-drvms-dialog'), { ssr: false });
 
-const QueuePanel = dynamic(() => import('./queue-panel').then((loaded) => loaded.QueuePanel), { ssr: false });
+const QueuePanel = dynamic(() => import('./queue-panel'), { ssr: false });
 
 const REFRESH_MS = 3_000;
 type Drvm = QueryData['drvms']['nodes'][number];

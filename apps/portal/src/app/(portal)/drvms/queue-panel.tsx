@@ -13,7 +13,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 const REFRESH_MS = 5_000;
 
 /** The DRVMs that will be created when they fit. */
-export function QueuePanel(): ReactNode {
+export default function QueuePanel(): ReactNode {
   const t = useTranslations('drvms.queue');
   const translate = useErrorText();
   const { data, refresh } = usePolledQuery({ query: QueueQuery }, REFRESH_MS);

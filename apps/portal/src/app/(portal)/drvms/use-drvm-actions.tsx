@@ -5,9 +5,7 @@ import { useState } from 'react';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import type { DrvmAction } from './drvm-bulk-dialog';
 
-const DrvmBulkDialog = dynamic(() => import('./drvm-bulk-dialog').then((loaded) => loaded.DrvmBulkDialog), {
-  ssr: false,
-});
+const DrvmBulkDialog = dynamic(() => import('./drvm-bulk-dialog'), { ssr: false });
 
 interface Drvm {
   id: string;

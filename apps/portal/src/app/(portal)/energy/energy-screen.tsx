@@ -23,7 +23,7 @@ import { KioskButton } from '@/shell/kiosk-button';
 
 const REFRESH_MS = 5_000;
 /** A form with many fields, below what one comes for: nothing moves when it is there. */
-const PlannerPanel = dynamic(() => import('./planner-panel').then((loaded) => loaded.PlannerPanel), {
+const PlannerPanel = dynamic(() => import('./planner-panel'), {
   ssr: false,
   loading: () => <Skeleton h={240} />,
 });

@@ -37,7 +37,7 @@ const shown = (value: number, isShare: boolean) => (isShare ? Math.round(value *
 const kept = (value: number, isShare: boolean) => (isShare ? Math.round(value * 100) / 10_000 : value);
 
 /** The planners' policy. Edits stay until they are saved; the API reports contradictions. */
-export function PlannerPanel() {
+export default function PlannerPanel() {
   const t = useTranslations('planner');
   const tPlans = useTranslations('plans');
   const format = useFormatter();

@@ -11,7 +11,7 @@ import { NameInput } from '@/parts/name-input';
 export type Group = GroupsQuery['groups']['nodes'][number];
 
 /** Creates a group, or changes its people. */
-export function GroupDialog({
+export default function GroupDialog({
   tenant,
   group,
   ...ends

@@ -21,9 +21,7 @@ import { mayManageDrvms, useViewer } from '@/session/session';
 import type { Group } from './group-dialog';
 import { SelfServicePanel } from './self-service-panel';
 
-const GroupDialog = dynamic(() => import('./group-dialog').then((loaded) => loaded.GroupDialog), {
-  ssr: false,
-});
+const GroupDialog = dynamic(() => import('./group-dialog'), { ssr: false });
 
 type Asked = { about: 'edit'; group: Group | null } | { about: 'delete'; group: Group };
 

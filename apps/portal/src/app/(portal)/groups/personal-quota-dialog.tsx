@@ -12,7 +12,7 @@ import { AmountFields, limitsOf, typedOf } from '../departments/amount-fields';
 
 type Quota = SelfServiceQuery['selfService']['personalQuota'];
 
-export function PersonalQuotaDialog({
+export default function PersonalQuotaDialog({
   tenant,
   quota,
   onClose,

@@ -9,10 +9,7 @@ import { Awaited } from '@/parts/awaited';
 import { Section } from '@/parts/section';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
-const PersonalQuotaDialog = dynamic(
-  () => import('./personal-quota-dialog').then((loaded) => loaded.PersonalQuotaDialog),
-  { ssr: false },
-);
+const PersonalQuotaDialog = dynamic(() => import('./personal-quota-dialog'), { ssr: false });
 
 /** Whether members create DRVMs from the department's templates, and how much each may own. */
 export function SelfServicePanel({ tenant, mayManage }: { tenant: string; mayManage: boolean }) {

@@ -19,9 +19,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import type { ImageSource } from './new-image-dialog';
 
-const NewImageDialog = dynamic(() => import('./new-image-dialog').then((loaded) => loaded.NewImageDialog), {
-  ssr: false,
-});
+const NewImageDialog = dynamic(() => import('./new-image-dialog'), { ssr: false });
 
 const SOURCES: ImageSource[] = ['import', 'pull', 'build'];
 const REFRESH_MS = 5_000;

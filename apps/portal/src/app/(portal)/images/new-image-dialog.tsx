@@ -14,7 +14,7 @@ import { sendBytes } from '../drvms/[name]/files/file-requests';
 
 export type ImageSource = 'import' | 'pull' | 'build';
 
-export function NewImageDialog({
+export default function NewImageDialog({
   source,
   bases,
   onClose,

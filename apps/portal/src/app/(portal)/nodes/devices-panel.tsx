@@ -35,7 +35,7 @@ type Action = 'attach' | 'detach' | 'move' | 'reserve' | 'release';
 const REFRESH_MS = 10_000;
 
 /** The devices of a node, of a DRVM, or of the whole cluster. */
-export function DevicesPanel(variables: { node?: string; drvm?: string }): ReactNode {
+export default function DevicesPanel(variables: { node?: string; drvm?: string }): ReactNode {
   const t = useTranslations('nodes.devices');
   const tNode = useTranslations('node');
   const tConfirm = useTranslations('confirm');

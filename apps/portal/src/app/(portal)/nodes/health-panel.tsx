@@ -19,7 +19,7 @@ const STATUSES = { failed: 'red', warning: 'orange', ok: 'teal' } as const;
 const FAILURE_MODES = ['off', 'manual', 'automatic'];
 
 /** The findings of `drvs doctor`, and what happens when a node fails. */
-export function HealthPanel(): ReactNode {
+export default function HealthPanel(): ReactNode {
   const t = useTranslations('nodes.health');
   const [{ data, error, fetching }, diagnose] = useMutation(DiagnoseMutation);
   const translate = useErrorText();

@@ -11,18 +11,10 @@ import { useViewer } from '@/session/session';
 import { NodeList } from './node-list';
 
 const VIEWS = ['list', 'devices', 'health'] as const;
-const DevicesPanel = dynamic(() => import('./devices-panel').then((loaded) => loaded.DevicesPanel), {
-  ssr: false,
-});
-const HealthPanel = dynamic(() => import('./health-panel').then((loaded) => loaded.HealthPanel), {
-  ssr: false,
-});
-const UpgradeDialog = dynamic(() => import('./upgrade-dialog').then((loaded) => loaded.UpgradeDialog), {
-  ssr: false,
-});
-const EnrolDialog = dynamic(() => import('../enrol-dialog').then((loaded) => loaded.EnrolDialog), {
-  ssr: false,
-});
+const DevicesPanel = dynamic(() => import('./devices-panel'), { ssr: false });
+const HealthPanel = dynamic(() => import('./health-panel'), { ssr: false });
+const UpgradeDialog = dynamic(() => import('./upgrade-dialog'), { ssr: false });
+const EnrolDialog = dynamic(() => import('../enrol-dialog'), { ssr: false });
 
 export function NodesScreen(): ReactNode {
   const t = useTranslations('nodes');

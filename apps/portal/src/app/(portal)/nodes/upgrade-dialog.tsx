@@ -13,7 +13,7 @@ import { FormDialog } from '@/parts/lazy-form-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useWords } from '@/parts/use-words';
 
-export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
+export default function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
   const t = useTranslations('nodes.upgrade');
   const { cannotLeave } = useWords();
   const [allowUnprotected, setAllowUnprotected] = useState(false);

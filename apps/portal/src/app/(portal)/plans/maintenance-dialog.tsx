@@ -13,7 +13,13 @@ const WORKS = ['wait', 'power-cycle', 'none'] as const;
 const MAX_CONCURRENT_NODES = 16;
 
 /** Nodes one after another, or some at a time: emptied, worked on, and given back. */
-export function MaintenanceDialog({ nodes, onClose }: { nodes: readonly string[]; onClose: () => void }) {
+export default function MaintenanceDialog({
+  nodes,
+  onClose,
+}: {
+  nodes: readonly string[];
+  onClose: () => void;
+}) {
   const t = useTranslations('maintenance');
   const [chosen, setChosen] = useState<string[]>([]);
   const [work, setWork] = useState<string>(WORKS[0]);

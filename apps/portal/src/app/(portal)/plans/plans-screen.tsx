@@ -34,13 +34,8 @@ import { mayManageDrvms, seesPower, useViewer } from '@/session/session';
 import { PlanView } from './plan-view';
 import { useGainWords } from './use-gain-words';
 
-const MaintenanceDialog = dynamic(
-  () => import('./maintenance-dialog').then((loaded) => loaded.MaintenanceDialog),
-  { ssr: false },
-);
-const SchedulesPanel = dynamic(() => import('./schedules-panel').then((loaded) => loaded.SchedulesPanel), {
-  ssr: false,
-});
+const MaintenanceDialog = dynamic(() => import('./maintenance-dialog'), { ssr: false });
+const SchedulesPanel = dynamic(() => import('./schedules-panel'), { ssr: false });
 /** What a department may plan for its own DRVMs, and what only the whole cluster's administrator may. */
 const KINDS_OF_ALL = ['balance'] as const;
 const KINDS_OF_SUPRA = ['balance', 'consolidate', 'reallocate', 'drain'] as const;

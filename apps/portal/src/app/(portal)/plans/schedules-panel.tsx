@@ -29,7 +29,7 @@ const REFRESH_MS = 15_000;
 type Schedule = QueryData['schedules']['nodes'][number];
 
 /** Plans that are made and carried out by themselves, at given times. */
-export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
+export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
   const t = useTranslations('schedules');
   const tPlans = useTranslations('plans');
   const moment = useMoment();

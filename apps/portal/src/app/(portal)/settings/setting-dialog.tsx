@@ -12,7 +12,7 @@ import type { Setting } from './kinds';
 import { SettingFields } from './setting-fields';
 
 /** Another value for a setting, or the one that holds without any. */
-export function SettingDialog({
+export default function SettingDialog({
   name,
   about,
   setting,

@@ -14,9 +14,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { type Setting, settingOf } from './kinds';
 
-const SettingDialog = dynamic(() => import('./setting-dialog').then((loaded) => loaded.SettingDialog), {
-  ssr: false,
-});
+const SettingDialog = dynamic(() => import('./setting-dialog'), { ssr: false });
 /** The API's status, for administrators. */
 const ENDPOINTS = ['/readyz', '/metrics', '/api/v1/openapi.json'] as const;
 

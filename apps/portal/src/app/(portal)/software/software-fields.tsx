@@ -13,7 +13,7 @@ import { Note } from '@/parts/small';
 import { softwareOf } from './software-input';
 
 /** Packages that are typed, or a file of them. What would be changed or refused shows before anything is built. */
-export function SoftwareFields({
+export default function SoftwareFields({
   requested = [],
   rows = 5,
 }: {

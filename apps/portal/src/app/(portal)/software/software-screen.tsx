@@ -25,7 +25,7 @@ import { ScreenHead } from '@/parts/screen-head';
 import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
-import { SoftwareFields } from './software-fields';
+import SoftwareFields from './software-fields';
 import { softwareOf } from './software-input';
 
 type Environment = Gql.EnvironmentFieldsFragment;

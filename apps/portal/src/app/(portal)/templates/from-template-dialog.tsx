@@ -15,7 +15,13 @@ import { useViewer } from '@/session/session';
 import type { Template } from './template-dialog';
 
 /** Creates one DRVM from a template, and opens its page. */
-export function FromTemplateDialog({ template, onClose }: { template: Template; onClose: () => void }) {
+export default function FromTemplateDialog({
+  template,
+  onClose,
+}: {
+  template: Template;
+  onClose: () => void;
+}) {
   const t = useTranslations('templates');
   const tNew = useTranslations('newDrvm');
   const router = useRouter();

@@ -17,7 +17,13 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 
 /** One DRVM for each row of a file; a template gives what the row leaves out. */
-export function ImportDrvmsDialog({ templateId, onClose }: { templateId?: string; onClose: () => void }) {
+export default function ImportDrvmsDialog({
+  templateId,
+  onClose,
+}: {
+  templateId?: string;
+  onClose: () => void;
+}) {
   const t = useTranslations('importing');
   const tTemplates = useTranslations('templates');
   const tDrvms = useTranslations('drvms');

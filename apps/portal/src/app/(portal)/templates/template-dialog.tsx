@@ -9,7 +9,7 @@ import { ImagesQuery } from '@/graphql/images';
 import { ChangeTemplateMutation, CreateTemplateMutation } from '@/graphql/templates';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
-import { GuestFields, type GuestValues } from '@/parts/guest-fields';
+import GuestFields, { type GuestValues } from '@/parts/guest-fields';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { useDefaultDvos, useDvosKinds } from '@/parts/use-dvos-kinds';
@@ -29,7 +29,7 @@ const HARDWARE_OF_IMAGE = { firmware: '', diskBus: '', networkCard: '' };
 const withoutNull = (_name: string, value: unknown): unknown => value ?? undefined;
 
 /** Creates a template, or changes one. */
-export function TemplateDialog({
+export default function TemplateDialog({
   template,
   department = '',
   onClose,

@@ -20,17 +20,9 @@ import { mayManageDrvms, useViewer } from '@/session/session';
 import type { Template } from './template-dialog';
 import type { TemplateBody } from './template-draft';
 
-const TemplateDialog = dynamic(() => import('./template-dialog').then((loaded) => loaded.TemplateDialog), {
-  ssr: false,
-});
-const FromTemplateDialog = dynamic(
-  () => import('./from-template-dialog').then((loaded) => loaded.FromTemplateDialog),
-  { ssr: false },
-);
-const ImportDrvmsDialog = dynamic(
-  () => import('./import-drvms-dialog').then((loaded) => loaded.ImportDrvmsDialog),
-  { ssr: false },
-);
+const TemplateDialog = dynamic(() => import('./template-dialog'), { ssr: false });
+const FromTemplateDialog = dynamic(() => import('./from-template-dialog'), { ssr: false });
+const ImportDrvmsDialog = dynamic(() => import('./import-drvms-dialog'), { ssr: false });
 
 type Asked =
   { about: 'edit'; template: Template | null } | { about: 'use' | 'import' | 'delete'; template: Template };

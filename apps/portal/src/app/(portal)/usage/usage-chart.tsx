@@ -16,7 +16,7 @@ const CHARTS = {
 const DAY_SECONDS = DAY_MS / 1_000;
 
 /** The selection by the day. Grouping by day gives the same figures as a table. */
-export function UsageChart({ selection }: { selection: Record<string, string> }): ReactNode {
+export default function UsageChart({ selection }: { selection: Record<string, string> }): ReactNode {
   const t = useTranslations('usage');
   const format = useFormatter();
   const { data, error, refresh } = usePolledQuery({

@@ -16,7 +16,7 @@ import { seesUsage, useViewer } from '@/session/session';
 import { BY, FILTERS, rangeOf, SPANS } from './usage-choice';
 import { UsageTable } from './usage-table';
 
-const UsageChart = dynamic(() => import('./usage-chart').then((loaded) => loaded.UsageChart), { ssr: false });
+const UsageChart = dynamic(() => import('./usage-chart'), { ssr: false });
 
 /** What departments, DRVMs, people, courses and projects held and used. The choice is part of the address. */
 export function UsageScreen(): ReactNode {

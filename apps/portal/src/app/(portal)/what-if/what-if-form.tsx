@@ -25,7 +25,7 @@ import { Supposed } from './supposed';
 const PLANNERS = ['none', 'balance', 'consolidate'] as const;
 
 /** The cluster with other nodes, DRVMs or load: asked of the planners that run it, and nothing is changed. */
-export function WhatIfForm() {
+export default function WhatIfForm() {
   const t = useTranslations('whatIf');
   const client = useClient();
   const [{ data }] = useQuery({ query: PresentQuery });

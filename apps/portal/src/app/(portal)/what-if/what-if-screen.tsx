@@ -5,7 +5,7 @@ import { useTranslations } from 'next-intl';
 import { ScreenHead } from '@/parts/screen-head';
 
 /** Its fields that search through long lists are a third of what a screen loads. */
-const WhatIfForm = dynamic(() => import('./what-if-form').then((loaded) => loaded.WhatIfForm), {
+const WhatIfForm = dynamic(() => import('./what-if-form'), {
   ssr: false,
   loading: () => <Skeleton h={320} />,
 });

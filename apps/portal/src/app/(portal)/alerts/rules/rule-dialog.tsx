@@ -37,7 +37,7 @@ const SEVERITIES = ['info', 'warning', 'critical'] as const;
 const MINUTE_S = 60;
 
 /** @param rule that is changed; null: a new one */
-export function RuleDialog({
+export default function RuleDialog({
   rule,
   webhooks,
   ...ends

@@ -18,7 +18,7 @@ import { RowMenu } from '@/parts/row-menu';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useMetricWords } from '../use-metric-words';
 
-const RuleDialog = dynamic(() => import('./rule-dialog').then((loaded) => loaded.RuleDialog), { ssr: false });
+const RuleDialog = dynamic(() => import('./rule-dialog'), { ssr: false });
 const SHOWN = 500;
 
 export type Rule = KnownRules['alertRules']['nodes'][number];

@@ -7,7 +7,7 @@ import type { FormValues } from '@/parts/form-values';
 import { ShownOnce } from '@/parts/shown-once';
 
 /** An address that events are sent to. What is sent is signed with a secret, which is shown once. */
-export function WebhookDialog(ends: DialogEnds) {
+export default function WebhookDialog(ends: DialogEnds) {
   const t = useTranslations('webhooks');
   const [, create] = useMutation(CreateWebhookMutation);
   const act = async ({ text, words }: FormValues) => {

@@ -21,9 +21,7 @@ import { RowMenu } from '@/parts/row-menu';
 import { useMoment } from '@/parts/use-moment';
 import type { Webhook } from './rules-panel';
 
-const WebhookDialog = dynamic(() => import('./webhook-dialog').then((loaded) => loaded.WebhookDialog), {
-  ssr: false,
-});
+const WebhookDialog = dynamic(() => import('./webhook-dialog'), { ssr: false });
 
 /** The webhooks that receive events. */
 export function WebhooksPanel({

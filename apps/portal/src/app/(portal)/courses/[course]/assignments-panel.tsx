@@ -16,7 +16,7 @@ const REFRESH_MS = 5_000;
 type Asked =
   { about: 'new' } | { about: 'show' | 'delete'; name: string } | { about: 'handOut'; path: string };
 
-export function AssignmentsPanel({
+export default function AssignmentsPanel({
   course,
   mayTeach,
   mayGiveFeedback,

@@ -12,7 +12,7 @@ import { EndDialog, ExtendDialog } from './term-dialogs';
 
 export type CourseAction = 'handOut' | 'collect' | 'sync' | 'invite' | 'extend' | 'end' | 'delete' | 'remove';
 
-export function CourseDialog({
+export default function CourseDialog({
   action,
   users,
   folder,

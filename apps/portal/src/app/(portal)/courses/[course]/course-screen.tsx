@@ -25,21 +25,12 @@ import { mayManageDrvms, useViewer } from '@/session/session';
 import type { CourseAction } from './course-dialog';
 import { MembersPanel } from './members-panel';
 
-const CourseDialog = dynamic(() => import('./course-dialog').then((loaded) => loaded.CourseDialog), {
-  ssr: false,
-});
-const HandOutsPanel = dynamic(() => import('./hand-outs-panel').then((loaded) => loaded.HandOutsPanel), {
-  ssr: false,
-});
+const CourseDialog = dynamic(() => import('./course-dialog'), { ssr: false });
+const HandOutsPanel = dynamic(() => import('./hand-outs-panel'), { ssr: false });
 
-const AssignmentsPanel = dynamic(
-  () => import('./assignments-panel').then((loaded) => loaded.AssignmentsPanel),
-  { ssr: false },
-);
-const SoftwarePanel = dynamic(() => import('./software-panel').then((loaded) => loaded.SoftwarePanel), {
-  ssr: false,
-});
-const StaffPanel = dynamic(() => import('./staff-panel').then((loaded) => loaded.StaffPanel), { ssr: false });
+const AssignmentsPanel = dynamic(() => import('./assignments-panel'), { ssr: false });
+const SoftwarePanel = dynamic(() => import('./software-panel'), { ssr: false });
+const StaffPanel = dynamic(() => import('./staff-panel'), { ssr: false });
 
 const REFRESH_MS = 5_000;
 const DELIVERY_REFRESH_MS = 2_000;

@@ -15,7 +15,7 @@ import { useMoment } from '@/parts/use-moment';
 const LATEST_SHOWN = 2;
 
 /** The deliveries of each hand-out, with the DRVMs where one failed or met a changed file. */
-export function HandOutsPanel({
+export default function HandOutsPanel({
   course,
   handOuts,
   mayManage,

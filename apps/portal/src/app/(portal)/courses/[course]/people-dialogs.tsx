@@ -9,7 +9,7 @@ import { DialogButtons, Form, FormEnd } from '@/parts/form';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import { Refusal } from '@/parts/refusal';
 import { Invitations, InviteField } from '../invitations';
-import { RosterPreview } from '../roster-preview';
+import RosterPreview from '../roster-preview';
 import { RosterFile, RosterSource } from '../roster-source';
 
 interface Props {

@@ -14,13 +14,19 @@ import { OperationProgress } from '@/parts/operation-progress';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { SoftwareFields } from '../../software/software-fields';
+import SoftwareFields from '../../software/software-fields';
 import { softwareOf } from '../../software/software-input';
 
 const REFRESH_MS = 5_000;
 const KERNELS: Record<string, string> = { python3: 'Python', ir: 'R' };
 
-export function SoftwarePanel({ course, mayTeach }: { course: string; mayTeach: boolean }): ReactNode {
+export default function SoftwarePanel({
+  course,
+  mayTeach,
+}: {
+  course: string;
+  mayTeach: boolean;
+}): ReactNode {
   const t = useTranslations('software');
   const { bytes } = useAmounts();
   const { data, refresh } = usePolledQuery(

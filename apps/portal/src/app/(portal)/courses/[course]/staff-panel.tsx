@@ -11,7 +11,7 @@ import { useViewer } from '@/session/session';
 import { SetCourseStaffMutation } from '../../../../graphql/teaching';
 import { RemoveButton } from './members-panel';
 
-export function StaffPanel({
+export default function StaffPanel({
   course,
   staff,
   mayManage,

@@ -36,18 +36,10 @@ import { courseHref } from '../course-href';
 import { Invitations, InviteField } from '../invitations';
 import { RosterFile, RosterSource } from '../roster-source';
 
-const TemplateDialog = dynamic(
-  () => import('../../templates/template-dialog').then((loaded) => loaded.TemplateDialog),
-  { ssr: false },
-);
-const RosterPreview = dynamic(() => import('../roster-preview').then((loaded) => loaded.RosterPreview), {
-  ssr: false,
-});
+const TemplateDialog = dynamic(() => import('../../templates/template-dialog'), { ssr: false });
+const RosterPreview = dynamic(() => import('../roster-preview'), { ssr: false });
 
-const SoftwareFields = dynamic(
-  () => import('../../software/software-fields').then((loaded) => loaded.SoftwareFields),
-  { ssr: false },
-);
+const SoftwareFields = dynamic(() => import('../../software/software-fields'), { ssr: false });
 const OperationProgress = dynamic(
   () => import('@/parts/operation-progress').then((loaded) => loaded.OperationProgress),
   { ssr: false },

@@ -23,7 +23,7 @@ const REFRESH_MS = 3_000;
 type Application = QueryData['applications'][number];
 
 /** The ways into a DRVM besides the portal: its applications, any port, and SSH. */
-export function ApplicationsDialog({
+export default function ApplicationsDialog({
   drvm,
   name,
   hasQueue,

@@ -16,7 +16,7 @@ interface Props extends NonNullable<Process['checkpoints']> {
 }
 
 /** The last periodic checkpoint of a task. If the task is held, says why and offers to resume it. */
-export function CheckpointNote({ drvm, pid, mayChange, lastAt, ...why }: Props): ReactNode {
+export default function CheckpointNote({ drvm, pid, mayChange, lastAt, ...why }: Props): ReactNode {
   const [failure, held] = [why.failureText ?? why.failure, why.heldText ?? why.held];
   const translate = useErrorText();
   const t = useTranslations('processes');

@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { Dialog } from '@/parts/dialog';
 
 /** Deleting a DRVM loses its files: the user types its name first. */
-export function DeleteDialog({
+export default function DeleteDialog({
   name,
   onClose,
   onConfirm,

@@ -24,26 +24,15 @@ import { notifyFailure } from '@/parts/notify';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
-const DeleteDialog = dynamic(() => import('./delete-dialog').then((loaded) => loaded.DeleteDialog), {
-  ssr: false,
-});
-const ResizeDialog = dynamic(() => import('./resize-dialog').then((loaded) => loaded.ResizeDialog), {
-  ssr: false,
-});
-const PartialResumeDialog = dynamic(
-  () => import('./partial-resume-dialog').then((loaded) => loaded.PartialResumeDialog),
-  { ssr: false },
-);
-const SettingsDialog = dynamic(() => import('./settings-dialog').then((loaded) => loaded.SettingsDialog), {
-  ssr: false,
-});
-const StopDialog = dynamic(() => import('./stop-dialog').then((loaded) => loaded.StopDialog), { ssr: false });
-const SharingDialog = dynamic(() => import('./sharing-dialog').then((loaded) => loaded.SharingDialog), {
-  ssr: false,
-});
+const DeleteDialog = dynamic(() => import('./delete-dialog'), { ssr: false });
+const ResizeDialog = dynamic(() => import('./resize-dialog'), { ssr: false });
+const PartialResumeDialog = dynamic(() => import('./partial-resume-dialog'), { ssr: false });
+const SettingsDialog = dynamic(() => import('./settings-dialog'), { ssr: false });
+const StopDialog = dynamic(() => import('./stop-dialog'), { ssr: false });
+const SharingDialog = dynamic(() => import('./sharing-dialog'), { ssr: false });
 
 /** The menu in a DRVM's header, with its dialogs. */
-export function DrvmActions({
+export default function DrvmActions({
   drvm,
   access,
   onOperation: setOperation,

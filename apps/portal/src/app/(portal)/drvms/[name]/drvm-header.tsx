@@ -16,9 +16,7 @@ import { ProtectionLine } from './protection-line';
 export type DrvmTab =
   'overview' | 'console' | 'screen' | 'files' | 'jobs' | 'runs' | 'backups' | 'configuration';
 
-const DrvmActions = dynamic(() => import('./drvm-actions').then((loaded) => loaded.DrvmActions), {
-  ssr: false,
-});
+const DrvmActions = dynamic(() => import('./drvm-actions'), { ssr: false });
 const OperationProgress = dynamic(
   () => import('@/parts/operation-progress').then((loaded) => loaded.OperationProgress),
   { ssr: false },

@@ -24,28 +24,17 @@ import { SliceCard } from './slice-card';
 const REFRESH_MS = 2_000;
 const SEARCH_AFTER_MS = 300;
 /** Loaded when they are wanted: the chart library and the dialog are not part of the first load. */
-const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded) => loaded.HistoryPanel), {
+const HistoryPanel = dynamic(() => import('@/parts/history-panel'), {
   ssr: false,
   loading: () => <Skeleton h={300} />,
 });
-const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => loaded.OutputPanel), {
-  ssr: false,
-});
-const GuestShutdown = dynamic(() => import('./guest-shutdown').then((loaded) => loaded.GuestShutdown), {
-  ssr: false,
-});
-const GuestTools = dynamic(() => import('./guest-tools').then((loaded) => loaded.GuestTools), { ssr: false });
-const GuestsPanel = dynamic(() => import('./guests-panel').then((loaded) => loaded.GuestsPanel), {
-  ssr: false,
-});
-const ApplicationsDialog = dynamic(
-  () => import('./applications-dialog').then((loaded) => loaded.ApplicationsDialog),
-  { ssr: false },
-);
-const MigrateDialog = dynamic(() => import('./migrate-dialog').then((loaded) => loaded.MigrateDialog), {
-  ssr: false,
-});
-const RunDialog = dynamic(() => import('./run-dialog').then((loaded) => loaded.RunDialog), { ssr: false });
+const OutputPanel = dynamic(() => import('./output-panel'), { ssr: false });
+const GuestShutdown = dynamic(() => import('./guest-shutdown'), { ssr: false });
+const GuestTools = dynamic(() => import('./guest-tools'), { ssr: false });
+const GuestsPanel = dynamic(() => import('./guests-panel'), { ssr: false });
+const ApplicationsDialog = dynamic(() => import('./applications-dialog'), { ssr: false });
+const MigrateDialog = dynamic(() => import('./migrate-dialog'), { ssr: false });
+const RunDialog = dynamic(() => import('./run-dialog'), { ssr: false });
 
 export function DrvmScreen({ name, id }: { name: string; id: string | null }) {
   return (

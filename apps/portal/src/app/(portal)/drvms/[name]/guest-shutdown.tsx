@@ -10,7 +10,7 @@ import { notifyOutcome } from '@/parts/notify';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 
 /** The shutdown timeout of a DRVM's guests, and the stop that does not wait for it. */
-export function GuestShutdown({
+export default function GuestShutdown({
   drvm,
   seconds,
   onStop,

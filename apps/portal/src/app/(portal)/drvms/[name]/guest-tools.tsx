@@ -10,7 +10,7 @@ import { ConfigureGuestsMutation } from '@/graphql/guests';
 import { CaptureImageMutation } from '@/graphql/images';
 import { useErrorText } from '@/i18n/use-error-text';
 import type { FormValues } from '@/parts/form-values';
-import { GuestFields, type GuestValues } from '@/parts/guest-fields';
+import GuestFields, { type GuestValues } from '@/parts/guest-fields';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { sendBytes } from './files/file-requests';
@@ -34,7 +34,7 @@ const DIALOGS = { settings: SettingsDialog, export: ExportDialog, capture: Captu
 type Tool = keyof typeof DIALOGS;
 
 /** What can be done with guests whether or not they run. */
-export function GuestTools({ drvm, mayManage }: { drvm: Drvm; mayManage: boolean }): ReactNode {
+export default function GuestTools({ drvm, mayManage }: { drvm: Drvm; mayManage: boolean }): ReactNode {
   const t = useTranslations('guests');
   const [open, setOpen] = useState<Tool>();
   const isOffered = { settings: mayManage, export: true, capture: mayManageDrvms(useViewer().role) };

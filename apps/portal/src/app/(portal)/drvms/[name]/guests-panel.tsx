@@ -17,7 +17,7 @@ const COLUMNS = ['name', 'state', 'node', 'address', 'accelerator', 'local', 're
 const ACTIONS = ['restart', 'force', 'reset'] as const;
 const ACTIONS_WHILE_OFF = ['start', 'reset'] as const;
 
-export function GuestsPanel({
+export default function GuestsPanel({
   drvm,
   mayUse,
   children,

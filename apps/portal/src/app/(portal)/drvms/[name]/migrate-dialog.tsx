@@ -14,7 +14,7 @@ type Slice = NonNullable<DrvmDetailQuery['drvm']>['slices'][number];
 const REFRESH_MS = 3_000;
 
 /** Where to move processes: the nodes of their DRVM, the least loaded first, and what the move to one would take. */
-export function MigrateDialog({
+export default function MigrateDialog({
   drvm,
   processes,
   now,

@@ -11,7 +11,7 @@ import { useOutput } from './use-output';
 const STARTED_HEIGHT = 260;
 
 /** What a program prints, while it runs and after it has ended. */
-export function OutputPanel({
+export default function OutputPanel({
   drvm,
   pid,
   command,

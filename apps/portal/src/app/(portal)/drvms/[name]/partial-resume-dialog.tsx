@@ -6,7 +6,7 @@ import { FormDialog } from '@/parts/form-dialog';
 import type { FormValues } from '@/parts/form-values';
 
 /** Starts a suspended DRVM without some of its tasks, or without all its programs if they are saved in one image. */
-export function PartialResumeDialog({
+export default function PartialResumeDialog({
   id,
   isPerTask,
   onStarted,

@@ -17,9 +17,7 @@ import { Table } from '@/parts/table';
 import { DRAGGED_PROCESS } from './dragged-process';
 import { isProgram } from './is-program';
 
-const CheckpointNote = dynamic(() => import('./checkpoint-note').then((loaded) => loaded.CheckpointNote), {
-  ssr: false,
-});
+const CheckpointNote = dynamic(() => import('./checkpoint-note'), { ssr: false });
 
 const FIELDS = ['pid', 'node', 'state', 'cpuMs', 'memoryBytes', 'command', 'pinned'] as const;
 

@@ -27,7 +27,7 @@ const changed = (typed: Quantity, now: number): number | undefined =>
   typed === '' || Number(typed) === now ? undefined : Number(typed);
 
 /** New sums for a DRVM that runs; what would come of them is shown before anything is changed. */
-export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => void }) {
+export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => void }) {
   const t = useTranslations('resize');
   const { reason: inWords } = useWords();
   const { amount } = useAmounts();

@@ -30,7 +30,7 @@ function LoadProgress() {
 }
 
 /** Starts a program that is in the DRVM's files; what it prints appears below. */
-export function RunDialog({
+export default function RunDialog({
   drvm,
   isNative,
   nodes,

@@ -34,7 +34,15 @@ const inWords = (rules: Settings['drvmRules']): Rules => ({
 const listOf = (typed: string): string[] => typed.split(/[\s,]+/).filter(Boolean);
 
 /** Where a DRVM may be, and until when it is: nothing moves and nothing stops for what is changed here. */
-export function SettingsDialog({ drvm, name, onClose }: { drvm: string; name: string; onClose: () => void }) {
+export default function SettingsDialog({
+  drvm,
+  name,
+  onClose,
+}: {
+  drvm: string;
+  name: string;
+  onClose: () => void;
+}) {
   const t = useTranslations('drvmSettings');
   const { data, error, refresh } = usePolledQuery({ query: DrvmSettingsQuery, variables: { drvm } });
   const [operation, setOperation] = useState<string | null>(null);

@@ -14,7 +14,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 const ACCESS = ['view', 'use', 'manage'] as const;
 
 /** The owner of a DRVM and its shares. Each change takes effect at once. */
-export function SharingDialog({
+export default function SharingDialog({
   drvm: { id: drvm, name, tenant },
   onClose,
 }: {

@@ -9,7 +9,7 @@ import { ConfirmDialog } from '@/parts/confirm-dialog';
 const MAX_SHOWN = 8;
 
 /** Confirms the stop of a DRVM, and lists the processes that will end. */
-export function StopDialog({
+export default function StopDialog({
   drvm: { id, name, state, suspended },
   onStarted,
   onClose,

@@ -36,13 +36,8 @@ import { isWhole } from './request-words';
 
 const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 /** Comes after the form, which is typed in first. */
-const Preview = dynamic(() => import('./preview').then((loaded) => loaded.Preview), {
-  ssr: false,
-  loading: () => <Skeleton h={260} />,
-});
-const GuestFields = dynamic(() => import('@/parts/guest-fields').then((loaded) => loaded.GuestFields), {
-  ssr: false,
-});
+const Preview = dynamic(() => import('./preview'), { ssr: false, loading: () => <Skeleton h={260} /> });
+const GuestFields = dynamic(() => import('@/parts/guest-fields'), { ssr: false });
 /** Previewed while an amount is missing or not valid. */
 const NOTHING = { cpu: 0, memoryMiB: 0, diskGiB: 0, nodeCount: null };
 const REPLICAS = ['1', '2', '3', '4', '5'];

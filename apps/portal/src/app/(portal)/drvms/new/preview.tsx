@@ -15,13 +15,11 @@ import { useWords } from '@/parts/use-words';
 import { QuotaMeters } from './quota-meters';
 import { isWhole, type WishedDrvm } from './request-words';
 
-const SameRequest = dynamic(() => import('./same-request').then((loaded) => loaded.SameRequest), {
-  ssr: false,
-});
+const SameRequest = dynamic(() => import('./same-request'), { ssr: false });
 const PLAN_AFTER_MS = 400;
 
 /** What would come of the form as it is filled in: what is left of the quota, where the DRVM would be, and the same request in words. */
-export function Preview({
+export default function Preview({
   wished: input,
   department,
   isNamed,

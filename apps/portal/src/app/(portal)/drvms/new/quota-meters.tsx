@@ -7,10 +7,7 @@ import type { DepartmentFieldsFragment } from '@/gen/graphql';
 import { METRICS, type Metric, useAmounts } from '@/parts/amounts';
 import { Meter } from '@/parts/meter';
 
-const AskQuotaDialog = dynamic(
-  () => import('../../departments/ask-quota-dialog').then((loaded) => loaded.AskQuotaDialog),
-  { ssr: false },
-);
+const AskQuotaDialog = dynamic(() => import('../../departments/ask-quota-dialog'), { ssr: false });
 
 /** What the department would hold with this DRVM, of what it may hold. */
 export function QuotaMeters({

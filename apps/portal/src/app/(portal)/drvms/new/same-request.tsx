@@ -5,7 +5,7 @@ import { BASE_PATH } from '@/graphql/addresses';
 import { asCommand, asGraphql, asRest, type WishedDrvm } from './request-words';
 
 /** The request of the form for who would rather write it, or have a program make it. */
-export function SameRequest({ wished }: { wished: WishedDrvm }) {
+export default function SameRequest({ wished }: { wished: WishedDrvm }) {
   const t = useTranslations('newDrvm');
   const words = {
     CLI: asCommand(wished),

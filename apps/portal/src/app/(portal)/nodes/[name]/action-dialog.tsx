@@ -22,7 +22,7 @@ export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
 const RESTORE_MODES = ['return', 'stay', 'rebalance'] as const;
 
 /** Asks for confirmation, explains the effect, and shows the progress. */
-export function ActionDialog({
+export default function ActionDialog({
   action,
   name,
   needsForce,

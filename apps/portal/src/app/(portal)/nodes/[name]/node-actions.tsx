@@ -8,19 +8,12 @@ import type { Action } from './action-dialog';
 import { NodeMenu } from './node-menu';
 import type { NodeSetting } from './node-settings';
 
-const ActionDialog = dynamic(() => import('./action-dialog').then((loaded) => loaded.ActionDialog), {
-  ssr: false,
-});
-const NodeSettingDialog = dynamic(
-  () => import('./node-settings').then((loaded) => loaded.NodeSettingDialog),
-  { ssr: false },
-);
+const ActionDialog = dynamic(() => import('./action-dialog'), { ssr: false });
+const NodeSettingDialog = dynamic(() => import('./node-settings'), { ssr: false });
 /** In between the power is on its way; what is quarantined is released first. */
 const SWITCHABLE = ['on', 'off', 'failed', 'joining'];
 
-const RefreshDialog = dynamic(() => import('./refresh-dialog').then((loaded) => loaded.RefreshDialog), {
-  ssr: false,
-});
+const RefreshDialog = dynamic(() => import('./refresh-dialog'), { ssr: false });
 
 /** What may be done with the node as it is now; each is asked about once more, with what it means. */
 export function NodeActions({

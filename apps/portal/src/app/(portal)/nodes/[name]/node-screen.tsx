@@ -28,10 +28,8 @@ import { NodeActions } from './node-actions';
 
 const REFRESH_MS = 3_000;
 const OPERATIONS_LOOKED_AT = 50;
-const DevicesPanel = dynamic(() => import('../devices-panel').then((loaded) => loaded.DevicesPanel), {
-  ssr: false,
-});
-const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded) => loaded.HistoryPanel), {
+const DevicesPanel = dynamic(() => import('../devices-panel'), { ssr: false });
+const HistoryPanel = dynamic(() => import('@/parts/history-panel'), {
   ssr: false,
   loading: () => <Skeleton h={300} />,
 });

@@ -37,7 +37,7 @@ interface Props {
 }
 
 /** The dialog for one setting of a node, filled with its current value. */
-export function NodeSettingDialog({
+export default function NodeSettingDialog({
   setting,
   node,
   onClose,

@@ -10,7 +10,7 @@ import { Refusal } from '@/parts/refusal';
 const CHOICES = ['all', 'image', 'allowUntested'] as const;
 
 /** Updates the programs that a node has fetched, and the default guest image. */
-export function RefreshDialog({ name, onClose }: { name: string; onClose: () => void }): ReactNode {
+export default function RefreshDialog({ name, onClose }: { name: string; onClose: () => void }): ReactNode {
   const t = useTranslations('nodeActions.refresh');
   const [chosen, setChosen] = useState({ all: false, image: true, allowUntested: false });
   const [{ data, error, fetching }, refresh] = useMutation(RefreshNodesMutation);

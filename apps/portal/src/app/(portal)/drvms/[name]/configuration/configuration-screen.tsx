@@ -27,10 +27,7 @@ import { JobPolicySection } from './job-policy-section';
 
 type Drvm = NonNullable<Gql.DrvmDetailQuery['drvm']>;
 
-const DevicesPanel = dynamic(
-  () => import('../../../nodes/devices-panel').then((loaded) => loaded.DevicesPanel),
-  { ssr: false },
-);
+const DevicesPanel = dynamic(() => import('../../../nodes/devices-panel'), { ssr: false });
 
 export function ConfigurationScreen({ name, id }: { name: string; id: string | null }): ReactNode {
   return (

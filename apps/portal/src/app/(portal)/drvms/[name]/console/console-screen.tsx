@@ -25,7 +25,7 @@ const REFRESH_MS = 3_000;
 /** The parameter of the address that names the console to show first. */
 const CONSOLE = 'console';
 /** The terminal is a third of what a page may load: it comes with the first console. */
-const TerminalView = dynamic(() => import('./terminal-view').then((loaded) => loaded.TerminalView), {
+const TerminalView = dynamic(() => import('./terminal-view'), {
   ssr: false,
   loading: () => <Skeleton h={420} />,
 });

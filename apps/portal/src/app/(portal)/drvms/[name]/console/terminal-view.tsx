@@ -19,7 +19,7 @@ const SCROLLBACK_LINES = 5_000;
 const PREVIEW_CHARACTERS = 600;
 
 /** A terminal on the page, joined to a console of the DRVM. Loaded when the first one is opened. */
-export function TerminalView({
+export default function TerminalView({
   drvm,
   console,
   label,

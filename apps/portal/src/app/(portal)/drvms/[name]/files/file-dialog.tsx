@@ -27,7 +27,7 @@ interface Props {
 }
 
 /** Shows a file as an image or as text. Its content is never parsed as part of this page. */
-export function FileDialog(props: Props) {
+export default function FileDialog(props: Props) {
   const { drvm, path, onClose } = props;
   if (!RASTER_IMAGE.test(path)) return <TextDialog {...props} />;
   return (

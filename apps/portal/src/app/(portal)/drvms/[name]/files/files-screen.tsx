@@ -52,8 +52,8 @@ import { nameOf, stepsTo } from './paths';
 import { Uploads, useUploads } from './uploads';
 
 const REFRESH_MS = 5_000;
-const NameDialog = dynamic(() => import('./name-dialog').then((loaded) => loaded.NameDialog), { ssr: false });
-const FileDialog = dynamic(() => import('./file-dialog').then((loaded) => loaded.FileDialog), { ssr: false });
+const NameDialog = dynamic(() => import('./name-dialog'), { ssr: false });
+const FileDialog = dynamic(() => import('./file-dialog'), { ssr: false });
 
 type File = QueryData['files'][number];
 type Asked =

@@ -11,7 +11,7 @@ import { makeFile, makeFolder, rename } from './file-requests';
 import { faultOf, nameOf, within } from './paths';
 
 /** A name for a new folder or file, or with `path` another one for what is there. */
-export function NameDialog({
+export default function NameDialog({
   drvm,
   folder,
   path,

@@ -13,15 +13,9 @@ import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm } from '../found-drvm';
 import { JobTable, UsageTable } from './job-tables';
 
-const ProjectsSection = dynamic(() => import('./projects-section').then((loaded) => loaded.ProjectsSection), {
-  ssr: false,
-});
-const LoansSection = dynamic(() => import('./loans-section').then((loaded) => loaded.LoansSection), {
-  ssr: false,
-});
-const SubmitDialog = dynamic(() => import('./submit-dialog').then((loaded) => loaded.SubmitDialog), {
-  ssr: false,
-});
+const ProjectsSection = dynamic(() => import('./projects-section'), { ssr: false });
+const LoansSection = dynamic(() => import('./loans-section'), { ssr: false });
+const SubmitDialog = dynamic(() => import('./submit-dialog'), { ssr: false });
 
 const REFRESH_MS = 2_000;
 const PAGE = 25;

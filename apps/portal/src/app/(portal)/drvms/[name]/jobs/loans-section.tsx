@@ -9,7 +9,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 const FIGURES = ['cpuHours', 'memoryGiBHours', 'currentMiB'] as const;
 
 /** What the DRVM lent to preemptible jobs and borrowed for its own. It shows nothing before the first loan. */
-export function LoansSection({ drvm }: { drvm: string }): ReactNode {
+export default function LoansSection({ drvm }: { drvm: string }): ReactNode {
   const t = useTranslations('jobs');
   const format = useFormatter();
   const loans = usePolledQuery({ query: JobLoansQuery, variables: { drvm } }).data?.jobLoans ?? [];

@@ -20,7 +20,13 @@ const REFRESH_MS = 10_000;
 const BUDGETS = ['cpuHours', 'gpuHours'] as const;
 
 /** The projects to which jobs are charged, with their budgets. */
-export function ProjectsSection({ drvm, mayManage }: { drvm: string; mayManage: boolean }): ReactNode {
+export default function ProjectsSection({
+  drvm,
+  mayManage,
+}: {
+  drvm: string;
+  mayManage: boolean;
+}): ReactNode {
   const t = useTranslations('projects');
   const tConfirm = useTranslations('confirm');
   const { data, refresh } = usePolledQuery({ query: ProjectsQuery, variables: { drvm } }, REFRESH_MS);

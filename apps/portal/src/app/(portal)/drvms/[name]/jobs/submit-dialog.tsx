@@ -23,7 +23,7 @@ const FIELDS = {
 
 const MAX_SCRIPT_KIB = 512;
 
-export function SubmitDialog({
+export default function SubmitDialog({
   drvm,
   like,
   onSubmitted,

@@ -13,7 +13,7 @@ import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Tag } from '@/parts/tag';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
-import { OutputPanel } from '../output-panel';
+import OutputPanel from '../output-panel';
 import { OutputText } from '../output-text';
 
 type Run = RunsQuery['runs']['nodes'][number];

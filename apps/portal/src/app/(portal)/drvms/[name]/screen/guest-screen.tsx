@@ -5,7 +5,7 @@ import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 import { FoundDrvm } from '../found-drvm';
 
-const ScreenView = dynamic(() => import('./screen-view').then((loaded) => loaded.ScreenView), {
+const ScreenView = dynamic(() => import('./screen-view'), {
   ssr: false,
   loading: () => <Skeleton h={480} />,
 });

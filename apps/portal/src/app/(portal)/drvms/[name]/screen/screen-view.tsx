@@ -61,7 +61,7 @@ function showScreen(
   };
 }
 
-export function ScreenView({
+export default function ScreenView({
   drvm,
   guest,
   children,

@@ -12,9 +12,7 @@ import { Refusal } from '@/parts/refusal';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import type { Job, Report, Script } from './job-types';
 
-const SubmitDialog = dynamic(() => import('../submit-dialog').then((loaded) => loaded.SubmitDialog), {
-  ssr: false,
-});
+const SubmitDialog = dynamic(() => import('../submit-dialog'), { ssr: false });
 
 export function JobActions({
   drvm,

@@ -17,7 +17,7 @@ import { JobFacts, JobWait } from './job-facts';
 import { JobSsh } from './job-ssh';
 import { JobOutput, JobScript } from './job-texts';
 
-const JobUse = dynamic(() => import('./job-use').then((loaded) => loaded.JobUse), { ssr: false });
+const JobUse = dynamic(() => import('./job-use'), { ssr: false });
 
 const REFRESH_MS = 2_000;
 /** It may still be requeued, and the rest of its array may end. */

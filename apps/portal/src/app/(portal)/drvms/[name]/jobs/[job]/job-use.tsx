@@ -9,7 +9,7 @@ import { Note } from '@/parts/small';
 import type { Job, Report } from './job-types';
 
 /** CPU and memory over the job's elapsed time, against its request. */
-export function JobUse({ job, report }: { job: Job; report: Report }): ReactNode {
+export default function JobUse({ job, report }: { job: Job; report: Report }): ReactNode {
   const t = useTranslations('jobs.page');
   const { amount, duration } = useAmounts();
   const { cpus, memoryMiB, timeLimitSeconds } = report.suggestion;
