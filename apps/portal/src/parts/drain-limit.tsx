@@ -1,6 +1,7 @@
 'use client';
 
 import { Checkbox, NumberInput, Radio, Stack } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 
@@ -19,7 +20,7 @@ export function useDrainLimit(): { limit: DrainLimit; fields: ReactNode } {
   const t = useTranslations('drainLimit');
   const [hours, setHours] = useState<string | number>('');
   const [chosen, setChosen] = useState<string>('save');
-  const [suspend, setSuspend] = useState(false);
+  const [suspend, setSuspend] = useInputState(false);
   const seconds = Math.round(Number(hours) * 3_600);
   const choices: AtLimit[] = seconds > 0 ? ['save', 'requeue', 'fail'] : ['save', 'fail'];
   const atLimit = choices.find((choice) => choice === chosen) ?? 'save';
@@ -47,7 +48,7 @@ export function useDrainLimit(): { limit: DrainLimit; fields: ReactNode } {
           label={t('suspend')}
           description={t('suspendHint')}
           checked={suspend}
-          onChange={(event) => setSuspend(event.currentTarget.checked)}
+          onChange={setSuspend}
         />
       </Stack>
     ),

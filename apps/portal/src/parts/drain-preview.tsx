@@ -47,11 +47,9 @@ export function DrainPreview({
           : t('incomplete', { count: drvms.filter(({ stays }) => stays).length })}
       </Alert>
       <Table heads={['DRVM', t('outcome'), t('tasks')]}>
-        <tbody>
-          {drvms.map((drvm) => (
-            <DrvmRow key={drvm.id} drvm={drvm} />
-          ))}
-        </tbody>
+        {drvms.map((drvm) => (
+          <DrvmRow key={drvm.id} drvm={drvm} />
+        ))}
       </Table>
       <Outages of={drvms.flatMap(({ outages }) => outages)} />
     </>

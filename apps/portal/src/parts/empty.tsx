@@ -1,5 +1,6 @@
-import { Button, Paper, Stack, Text, Title } from '@mantine/core';
+import { Button, Paper, Stack, Text } from '@mantine/core';
 import Link from '@/parts/link';
+import { Heading } from './small';
 
 /** An empty state, with a hint on what to do. */
 export function Empty({
@@ -16,9 +17,7 @@ export function Empty({
   return (
     <Paper className="card" p="xl" radius="md">
       <Stack gap="xs" align="flex-start">
-        <Title order={2} fz={18}>
-          {title}
-        </Title>
+        <Heading>{title}</Heading>
         <Text c="dimmed">{hint}</Text>
         {href && action && (
           <Button component={Link} href={href} variant="light" mt="xs">

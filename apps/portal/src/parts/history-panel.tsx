@@ -9,6 +9,7 @@ import { Awaited } from './awaited';
 import { errorCode } from './errors';
 import { ChartLegend, HistoryChart, type Mark } from './history-chart';
 import { Section } from './section';
+import { Detail } from './small';
 import { Table } from './table';
 import { usePolledQuery } from './use-polled-query';
 
@@ -104,9 +105,9 @@ export default function HistoryPanel({
             ))}
           </SimpleGrid>
           {marks.length > 0 && (
-            <Text size="xs" c="dimmed">
+            <Detail>
               {t('marks')} {marks.map(({ at, label }) => `${time(at)} ${label}`).join(' · ')}
-            </Text>
+            </Detail>
           )}
         </Stack>
       )}
@@ -157,23 +158,21 @@ function OneMetric({
           </Text>
         </summary>
         <Table heads={[t('at'), ...series.map(({ node }) => node)]}>
-          <tbody>
-            {inTable.map((position) => (
-              <tr key={times[position]}>
-                <th scope="row" className="numeric">
-                  {format.dateTime(new Date((times[position] ?? 0) * 1_000), TIMES[period])}
-                </th>
-                {series.map(({ node }, column) => {
-                  const value = rows[column]?.[position];
-                  return (
-                    <td key={node} className="numeric">
-                      {typeof value === 'number' ? amount(metric, value) : '–'}
-                    </td>
-                  );
-                })}
-              </tr>
-            ))}
-          </tbody>
+          {inTable.map((position) => (
+            <tr key={times[position]}>
+              <th scope="row" className="numeric">
+                {format.dateTime(new Date((times[position] ?? 0) * 1_000), TIMES[period])}
+              </th>
+              {series.map(({ node }, column) => {
+                const value = rows[column]?.[position];
+                return (
+                  <td key={node} className="numeric">
+                    {typeof value === 'number' ? amount(metric, value) : '–'}
+                  </td>
+                );
+              })}
+            </tr>
+          ))}
         </Table>
       </details>
     </div>

@@ -1,5 +1,6 @@
-import { Button, Group, Title } from '@mantine/core';
+import { Button, Group } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
+import { Heading } from './small';
 
 /** Above a list of a screen: what it is of, and the button that adds to it, for who may. */
 export function ListHead({
@@ -13,9 +14,7 @@ export function ListHead({
 }) {
   return (
     <Group justify="space-between">
-      <Title order={2} fz={18}>
-        {title}
-      </Title>
+      <Heading>{title}</Heading>
       {onCreate && (
         <Button size="xs" variant="light" leftSection={<IconPlus size={16} aria-hidden />} onClick={onCreate}>
           {create}

@@ -2,6 +2,7 @@
 import { Box, Group, Text } from '@mantine/core';
 import { type Metric, share, useAmounts } from './amounts';
 import classes from './meter.module.css';
+import { Detail } from './small';
 
 /**
  * Three numbers in one bar: what there is (its length), what is given away (pale), what is in use (full).
@@ -30,9 +31,7 @@ export function Meter({
     <Box>
       {label && (
         <Group justify="space-between" gap="0 8px">
-          <Text size="xs" c="dimmed" className={isLabelAbove ? classes.above : undefined}>
-            {label}
-          </Text>
+          <Detail className={isLabelAbove ? classes.above : undefined}>{label}</Detail>
           <Text size="xs" className="numeric" style={{ whiteSpace: 'nowrap' }}>
             {words}
           </Text>

@@ -8,9 +8,10 @@ import {
   parsePercent,
   parseWholeNumber,
 } from '@drvs/input';
-import { Text, TextInput, type TextInputProps } from '@mantine/core';
+import { TextInput, type TextInputProps } from '@mantine/core';
 import { useLocale, useTranslations } from 'next-intl';
 import { useEffect, useRef, useState } from 'react';
+import { Detail } from './small';
 
 /** What a field holds: '' if it is empty, NaN if it is not valid. */
 export type Quantity = number | '';
@@ -88,9 +89,7 @@ export function QuantityInput({ kind, value, onChange, min, max, ...input }: Pro
         onChange(next.value);
       }}
       onBlur={() => error === null && setTyped(null)}
-      rightSection={
-        understood && <Text size="xs" c="dimmed" style={{ whiteSpace: 'nowrap' }}>{`= ${understood}`}</Text>
-      }
+      rightSection={understood && <Detail style={{ whiteSpace: 'nowrap' }}>{`= ${understood}`}</Detail>}
       rightSectionWidth={`${understood.length + 1}ch`}
       rightSectionPointerEvents="none"
     />

@@ -1,6 +1,7 @@
-import { Select, Text } from '@mantine/core';
+import { Select } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useViewer } from '@/session/session';
+import { Note } from './small';
 
 const ROLES_OF_DEPARTMENT = ['member', 'tenant-admin', 'auditor'] as const;
 const ROLES_OF_CLUSTER = ['supra-admin', 'auditor'] as const;
@@ -44,9 +45,7 @@ export function RoleFields({
         onChange={(value) => value && onChange({ tenant, role: value })}
         allowDeselect={false}
       />
-      <Text size="sm" c="dimmed">
-        {t(`roleHints.${role}`)}
-      </Text>
+      <Note>{t(`roleHints.${role}`)}</Note>
     </>
   );
 }

@@ -44,31 +44,29 @@ export function SessionList({ user }: { user: string }) {
   return (
     <Stack gap="sm">
       <Table heads={[t('device'), t('address'), t('started'), t('lastUsed'), t('actions')]}>
-        <tbody>
-          {sessions.map(({ id, isCurrent, userAgent, address, createdAt, lastUsedAt }) => (
-            <tr key={id}>
-              <th scope="row">{deviceOf(userAgent ?? '') || t('unknown')}</th>
-              <td>{address ?? t('unknown')}</td>
-              <td className="numeric">{moment(createdAt)}</td>
-              <td className="numeric">{moment(lastUsedAt)}</td>
-              <td>
-                {isCurrent ? (
-                  <Tag color="teal">{t('current')}</Tag>
-                ) : (
-                  <Button
-                    size="compact-xs"
-                    variant="subtle"
-                    color="red"
-                    onClick={() => end({ user, id }).then(refresh)}
-                    aria-label={t('endThis', { started: moment(createdAt) })}
-                  >
-                    {t('end')}
-                  </Button>
-                )}
-              </td>
-            </tr>
-          ))}
-        </tbody>
+        {sessions.map(({ id, isCurrent, userAgent, address, createdAt, lastUsedAt }) => (
+          <tr key={id}>
+            <th scope="row">{deviceOf(userAgent ?? '') || t('unknown')}</th>
+            <td>{address ?? t('unknown')}</td>
+            <td className="numeric">{moment(createdAt)}</td>
+            <td className="numeric">{moment(lastUsedAt)}</td>
+            <td>
+              {isCurrent ? (
+                <Tag color="teal">{t('current')}</Tag>
+              ) : (
+                <Button
+                  size="compact-xs"
+                  variant="subtle"
+                  color="red"
+                  onClick={() => end({ user, id }).then(refresh)}
+                  aria-label={t('endThis', { started: moment(createdAt) })}
+                >
+                  {t('end')}
+                </Button>
+              )}
+            </td>
+          </tr>
+        ))}
       </Table>
       <Refusal error={ending.error ?? endingAll.error} />
       {sessions.some(({ isCurrent }) => !isCurrent) && (

@@ -1,4 +1,12 @@
-import { Button, type ButtonProps, Text } from '@mantine/core';
+import {
+  Button,
+  type ButtonProps,
+  type ElementProps,
+  Text,
+  type TextProps,
+  Title,
+  type TitleProps,
+} from '@mantine/core';
 import type { ReactNode } from 'react';
 
 /** A remark, or the words of an empty list. */
@@ -8,6 +16,16 @@ export function Note({ children }: { children: ReactNode }): ReactNode {
       {children}
     </Text>
   );
+}
+
+/** A smaller, dimmed line beside a name or a value. */
+export function Detail(props: TextProps & ElementProps<'p', keyof TextProps>): ReactNode {
+  return <Text size="xs" c="dimmed" {...props} />;
+}
+
+/** The title of a part of a screen. */
+export function Heading(props: TitleProps): ReactNode {
+  return <Title order={2} fz={18} {...props} />;
 }
 
 /** An action of a section or a row. */

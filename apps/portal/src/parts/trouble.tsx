@@ -3,6 +3,7 @@ import { Alert, Button, Stack, Text } from '@mantine/core';
 import { IconAlertTriangle } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import type { CombinedError } from 'urql';
+import { Detail } from './small';
 import { useErrorWords } from './use-error-words';
 
 /** An error in place of the data: what happened, what to do, and a way to try again. */
@@ -24,9 +25,7 @@ export function Trouble({ error, onRetry }: { error: CombinedError; onRetry?: ()
             {line}
           </Text>
         ))}
-        <Text size="xs" c="dimmed">
-          {code}
-        </Text>
+        <Detail>{code}</Detail>
         {onRetry && (
           <Button size="xs" variant="light" color="red" onClick={onRetry}>
             {t('retry')}

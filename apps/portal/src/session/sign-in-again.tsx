@@ -1,14 +1,14 @@
 'use client';
 import { Anchor, Button, Group, Modal, PasswordInput, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { SignInForm } from './sign-in-form';
 
 /** Over the page, which stays as it is: what was typed there can be sent afterwards. */
 export default function SignInAgain({ name, onDone }: { name: string; onDone: () => void }) {
   const t = useTranslations('session');
-  const [password, setPassword] = useState('');
+  const [password, setPassword] = useInputState('');
   const buttons = (isSending: boolean) => (
     <Group justify="space-between">
       <Anchor href={`${BASE_PATH}/login`} size="sm">
@@ -27,7 +27,7 @@ export default function SignInAgain({ name, onDone }: { name: string; onDone: ()
         <PasswordInput
           label={t('password', { name })}
           value={password}
-          onChange={(event) => setPassword(event.currentTarget.value)}
+          onChange={setPassword}
           autoComplete="current-password"
           required
           data-autofocus

@@ -1,5 +1,6 @@
 'use client';
 import { Center, Code, PasswordInput, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { encode } from 'uqr';
@@ -26,7 +27,7 @@ export default function TotpSetup({
 }) {
   const t = useTranslations('totp');
   const tLogin = useTranslations('login');
-  const [password, setPassword] = useState(knownPassword ?? '');
+  const [password, setPassword] = useInputState(knownPassword ?? '');
   const [code, setCode] = useState('');
   const [setup, setUp] = useMutation(SetUpTotpMutation);
   const [enabled, enable] = useMutation(EnableTotpMutation);
@@ -39,7 +40,7 @@ export default function TotpSetup({
           <PasswordInput
             label={tLogin('password')}
             value={password}
-            onChange={(event) => setPassword(event.currentTarget.value)}
+            onChange={setPassword}
             error={setup.error && errorCode(setup.error) === 'NotAuthenticated' && t('wrongPassword')}
             autoComplete="current-password"
             visibilityToggleButtonProps={{ 'aria-label': tLogin('showPassword') }}

@@ -13,34 +13,32 @@ export default function KeySheet({ onClose }: { onClose: () => void }) {
   return (
     <Dialog onClose={onClose} title={t('keys')}>
       <Table>
-        <tbody>
-          <tr>
+        <tr>
+          <td>
+            <Kbd>Ctrl</Kbd> <Kbd>K</Kbd>
+          </td>
+          <td>{t('open')}</td>
+        </tr>
+        {places.map(({ key, letter }) => (
+          <tr key={key}>
             <td>
-              <Kbd>Ctrl</Kbd> <Kbd>K</Kbd>
+              <Kbd>g</Kbd> <Kbd>{letter}</Kbd>
             </td>
-            <td>{t('open')}</td>
+            <td>{tShell(key)}</td>
           </tr>
-          {places.map(({ key, letter }) => (
-            <tr key={key}>
-              <td>
-                <Kbd>g</Kbd> <Kbd>{letter}</Kbd>
-              </td>
-              <td>{tShell(key)}</td>
-            </tr>
-          ))}
-          <tr>
-            <td>
-              <Kbd>m</Kbd>
-            </td>
-            <td>{t('migrate')}</td>
-          </tr>
-          <tr>
-            <td>
-              <Kbd>?</Kbd>
-            </td>
-            <td>{t('keys')}</td>
-          </tr>
-        </tbody>
+        ))}
+        <tr>
+          <td>
+            <Kbd>m</Kbd>
+          </td>
+          <td>{t('migrate')}</td>
+        </tr>
+        <tr>
+          <td>
+            <Kbd>?</Kbd>
+          </td>
+          <td>{t('keys')}</td>
+        </tr>
       </Table>
     </Dialog>
   );

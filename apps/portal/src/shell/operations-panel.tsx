@@ -7,6 +7,7 @@ import { ErrorText } from '@/parts/error-text';
 import Link from '@/parts/link';
 import { OperationActions } from '@/parts/operation-actions';
 import type { RetriedOperation } from '@/parts/retry-dialog';
+import { Detail } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -48,9 +49,7 @@ export default function OperationsPanel({
             </Group>
             <Group justify="space-between" gap="xs" wrap="nowrap">
               <SubjectLink subject={operation.subject} />
-              <Text size="xs" c="dimmed">
-                {format.relativeTime(new Date(operation.createdAt), now)}
-              </Text>
+              <Detail>{format.relativeTime(new Date(operation.createdAt), now)}</Detail>
             </Group>
             {operation.state === 'running' && (
               <Progress
@@ -60,9 +59,9 @@ export default function OperationsPanel({
               />
             )}
             {operation.error && (
-              <Text size="xs" c="dimmed">
+              <Detail>
                 <ErrorText error={operation.error} />
-              </Text>
+              </Detail>
             )}
             <OperationActions operation={operation} onDone={refresh} onRetry={() => onRetry(operation)} />
           </li>

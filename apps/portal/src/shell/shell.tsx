@@ -12,6 +12,7 @@ import { LogoutMutation } from '@/graphql/session';
 import { leave } from '@/parts/leave';
 import Link from '@/parts/link';
 import { Menu, MenuItem, MenuLabel } from '@/parts/menu';
+import { Detail } from '@/parts/small';
 import { useViewer } from '@/session/session';
 import { AlertBell } from './alert-bell';
 import { HelpLink } from './help-link';
@@ -117,9 +118,9 @@ export function Shell({ children }: { children: ReactNode }) {
         {places.map(({ href, key, icon: Icon, group }, at) => (
           <Fragment key={href}>
             {group && group !== places[at - 1]?.group && (
-              <Text size="xs" fw={600} c="dimmed" px="sm" pt="xs" pb={2}>
+              <Detail fw={600} px="sm" pt="xs" pb={2}>
                 {t(`sections.${group}`)}
-              </Text>
+              </Detail>
             )}
             <NavLink
               py={4}

@@ -1,11 +1,12 @@
 'use client';
-import { Paper, Text } from '@mantine/core';
+import { Paper } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ClusterFieldsFragment } from '@/gen/graphql';
 import { type Metric, share, useAmounts } from '@/parts/amounts';
 import Link from '@/parts/link';
 import { drvmHref, nodeHref } from '@/parts/links';
 import { ScrollBox } from '@/parts/scroll-box';
+import { Detail } from '@/parts/small';
 import classes from './cluster-graph.module.css';
 import { drvmsOf } from './drvms-of';
 
@@ -94,9 +95,7 @@ export default function ClusterGraph({ nodes, metric }: { nodes: ClusterFieldsFr
           ))}
         </svg>
       </ScrollBox>
-      <Text size="xs" c="dimmed" px="xs">
-        {t('graphLegend')}
-      </Text>
+      <Detail px="xs">{t('graphLegend')}</Detail>
     </Paper>
   );
 }

@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Paper, Text, VisuallyHidden } from '@mantine/core';
+import { Anchor, Paper, VisuallyHidden } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type CSSProperties, memo } from 'react';
 import type { ClusterFieldsFragment } from '@/gen/graphql';
@@ -8,6 +8,7 @@ import Link from '@/parts/link';
 import { DrvmLink, drvmHref, NodeLink } from '@/parts/links';
 import { LoanNote } from '@/parts/loan-note';
 import { Meter } from '@/parts/meter';
+import { Detail, Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import classes from './cluster-map.module.css';
@@ -71,18 +72,15 @@ export const ClusterMap = memo(function ClusterMap({
         }
         isOnCard
         isLoose
-      >
-        <caption>{t('legend')}</caption>
-        <thead>
+        caption={t('legend')}
+        head={
           <tr>
             <th scope="col" className={classes.corner}>
               {t('node')}
             </th>
             <th scope="col" className={classes.whole}>
               {t('wholeNode')}
-              <Text size="xs" c="dimmed">
-                {t('usedAllocatedTotal')}
-              </Text>
+              <Detail>{t('usedAllocatedTotal')}</Detail>
             </th>
             {columns.map((drvm) => (
               <DrvmHead key={drvm.id} {...drvm} />
@@ -96,49 +94,46 @@ export const ClusterMap = memo(function ClusterMap({
                 >
                   {t('stoppedGroup', { count: length })}
                 </Anchor>
-                <Text size="xs" c="dimmed">
-                  {tenant}
-                </Text>
+                <Detail>{tenant}</Detail>
               </th>
             ))}
           </tr>
-        </thead>
-        <tbody>
-          {nodes.map((node) => {
-            const isUp = node.state === 'up';
-            const slices = new Map(node.slices.map((slice) => [slice.drvmId, slice]));
-            return (
-              <tr key={node.id} className={isUp ? undefined : 'hatched'}>
-                <NodeHead
-                  name={node.name}
-                  state={node.state}
-                  agent={versions.size > 1 ? node.agentVersion : null}
-                  containers={node.containerVersions.join(', ')}
-                />
-                <WholeNode
-                  metric={metric}
-                  isUp={isUp}
-                  capacity={node.capacity[metric]}
-                  allocated={node.allocated[metric]}
-                  used={node.used[metric]}
-                />
-                {columns.map(({ id }) => {
-                  const slice = slices.get(id);
-                  if (!slice) return <Nothing key={id} />;
-                  return <Cell key={id} slice={slice} node={node.name} isUp={isUp} metric={metric} />;
-                })}
-                {groups.map(([tenant, members]) => {
-                  const count = members.filter(({ id }) => slices.has(id)).length;
-                  return count === 0 ? (
-                    <Nothing key={tenant} />
-                  ) : (
-                    <td key={tenant}>{t('stoppedGroup', { count })}</td>
-                  );
-                })}
-              </tr>
-            );
-          })}
-        </tbody>
+        }
+      >
+        {nodes.map((node) => {
+          const isUp = node.state === 'up';
+          const slices = new Map(node.slices.map((slice) => [slice.drvmId, slice]));
+          return (
+            <tr key={node.id} className={isUp ? undefined : 'hatched'}>
+              <NodeHead
+                name={node.name}
+                state={node.state}
+                agent={versions.size > 1 ? node.agentVersion : null}
+                containers={node.containerVersions.join(', ')}
+              />
+              <WholeNode
+                metric={metric}
+                isUp={isUp}
+                capacity={node.capacity[metric]}
+                allocated={node.allocated[metric]}
+                used={node.used[metric]}
+              />
+              {columns.map(({ id }) => {
+                const slice = slices.get(id);
+                if (!slice) return <Nothing key={id} />;
+                return <Cell key={id} slice={slice} node={node.name} isUp={isUp} metric={metric} />;
+              })}
+              {groups.map(([tenant, members]) => {
+                const count = members.filter(({ id }) => slices.has(id)).length;
+                return count === 0 ? (
+                  <Nothing key={tenant} />
+                ) : (
+                  <td key={tenant}>{t('stoppedGroup', { count })}</td>
+                );
+              })}
+            </tr>
+          );
+        })}
       </Table>
     </Paper>
   );
@@ -148,9 +143,7 @@ const DrvmHead = memo(function DrvmHead({ id, name, tenant }: { id: string; name
   return (
     <th scope="col">
       <DrvmLink name={name} id={id} fw={600} />
-      <Text size="xs" c="dimmed">
-        {tenant}
-      </Text>
+      <Detail>{tenant}</Detail>
     </th>
   );
 });
@@ -175,10 +168,10 @@ const NodeHead = memo(function NodeHead({
         <StateBadge state={state} size="xs" />
       </div>
       {agent !== null && (
-        <Text size="xs" c="dimmed">
+        <Detail>
           {agent}
           {containers && ` (${t('containerVersions', { versions: containers })})`}
-        </Text>
+        </Detail>
       )}
     </th>
   );
@@ -200,9 +193,7 @@ const WholeNode = memo(function WholeNode({
       {isUp ? (
         <Meter label={t('usedAllocatedTotal')} isLabelAbove {...amounts} />
       ) : (
-        <Text size="sm" c="dimmed">
-          {t('noMeasure')}
-        </Text>
+        <Note>{t('noMeasure')}</Note>
       )}
     </td>
   );

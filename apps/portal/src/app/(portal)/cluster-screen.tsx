@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, SegmentedControl, Skeleton, Stack, Text, TextInput, Title } from '@mantine/core';
+import { Button, Group, SegmentedControl, Skeleton, Stack, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
@@ -12,6 +12,7 @@ import { LiveBadge } from '@/parts/live-badge';
 import { MetricMeters } from '@/parts/metric-meters';
 import { Pages } from '@/parts/pages';
 import { ScreenHead } from '@/parts/screen-head';
+import { Heading, Note } from '@/parts/small';
 import { useAddress } from '@/parts/use-address';
 import { useClusterMap } from '@/parts/use-cluster-map';
 import { useViewer } from '@/session/session';
@@ -124,9 +125,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
         )
       )}
       <Group justify="space-between">
-        <Title order={2} fz={18}>
-          {t('map')}
-        </Title>
+        <Heading>{t('map')}</Heading>
         <Group>
           <SegmentedControl
             aria-label={t('view')}
@@ -172,9 +171,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
         />
       )}
       {viewer.role !== 'supra-admin' && viewer.tenant && (
-        <Text size="sm" c="dimmed">
-          {t('redacted', { tenant: viewer.tenant })}
-        </Text>
+        <Note>{t('redacted', { tenant: viewer.tenant })}</Note>
       )}
     </Stack>
   );

@@ -1,5 +1,6 @@
 'use client';
 import { NativeSelect } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -12,7 +13,7 @@ import { NameInput } from '@/parts/name-input';
 export function CreateOwnDialog({ templates, onClose }: { templates: string[]; onClose: () => void }) {
   const t = useTranslations('home');
   const [name, setName] = useState('');
-  const [template, setTemplate] = useState(templates[0] ?? '');
+  const [template, setTemplate] = useInputState(templates[0] ?? '');
   const [{ data, error, fetching }, create] = useMutation(CreateOwnMutation);
   return (
     <Dialog title={t('create')} operation={data?.createDrvmFromTemplate.operation.id} onClose={onClose}>
@@ -23,7 +24,7 @@ export function CreateOwnDialog({ templates, onClose }: { templates: string[]; o
           name="template"
           data={templates}
           value={template}
-          onChange={(event) => setTemplate(event.currentTarget.value)}
+          onChange={setTemplate}
         />
         <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
       </Form>

@@ -12,6 +12,7 @@ import { byName } from '@/parts/by-name';
 import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { Meter } from '@/parts/meter';
+import { Detail } from '@/parts/small';
 import { Sparkline } from '@/parts/sparkline';
 import { StateBadge } from '@/parts/state-badge';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -100,12 +101,12 @@ function DrvmCard({ drvm }: { drvm: QueryData['drvms']['nodes'][number] }) {
         to={history ? Date.parse(history.to) : 1}
         most={held}
       />
-      <Text size="xs" c="dimmed" mt={4}>
+      <Detail mt={4}>
         {t('drvm', {
           cpu: amounts('cpu', [sum(({ usedCpu }) => usedCpu), held]),
           processes: sum(({ processes }) => processes),
         })}
-      </Text>
+      </Detail>
     </Paper>
   );
 }

@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Button, Group, Paper, Stack, Text, Title } from '@mantine/core';
+import { Anchor, Button, Group, Paper, Stack, Text } from '@mantine/core';
 import { IconPower } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -14,7 +14,7 @@ import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { OperationProgress } from '@/parts/operation-progress';
 import { Refusal } from '@/parts/refusal';
-import { Note } from '@/parts/small';
+import { Heading, Note } from '@/parts/small';
 import { SshCommand } from '@/parts/ssh-command';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
@@ -72,16 +72,16 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
     <Paper className="card" p="md" radius="md" component="section" aria-label={name}>
       <Stack gap="xs" h="100%">
         <Group justify="space-between" wrap="nowrap">
-          <Title order={2} fz={18} style={{ overflowWrap: 'anywhere' }}>
+          <Heading style={{ overflowWrap: 'anywhere' }}>
             <DrvmLink name={name} id={id} />
-          </Title>
+          </Heading>
           <StateBadge state={drvm.suspended ? 'suspended' : state} />
         </Group>
         <div>
-          <Text size="sm" c="dimmed">
+          <Note>
             {access === 'owner' ? t('yours') : owner ? t('shared', { owner, access }) : t('ofDepartment')}
             {drvm.course && ` · ${t('course', { name: drvm.course })}`}
-          </Text>
+          </Note>
           <Text size="sm">
             {expiresAt ? t(hasExpired ? 'expired' : 'expires', { at: date(expiresAt) }) : t('noExpiry')}
           </Text>

@@ -1,5 +1,5 @@
 'use client';
-import { Button, CloseButton, Group, Paper, Text, Title } from '@mantine/core';
+import { Button, CloseButton, Group, Paper, Text } from '@mantine/core';
 import { IconCircleCheck, IconCircleDashed } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
@@ -7,6 +7,7 @@ import type { ClusterFieldsFragment } from '@/gen/graphql';
 import { FIRST_STEPS_COOKIE, remember } from '@/parts/cookies';
 import Link from '@/parts/link';
 import { drvmHref } from '@/parts/links';
+import { Heading, Note } from '@/parts/small';
 import { mayManageDrvms, mayRunPrograms, useViewer } from '@/session/session';
 
 /** From nothing to a running program of one's own: what is to be done next, until it is done or put aside. */
@@ -41,9 +42,7 @@ export function FirstSteps({
   return (
     <Paper className="card" p="md" radius="md" component="section" aria-label={t('title')}>
       <Group justify="space-between" mb="xs" wrap="nowrap">
-        <Title order={2} fz={18}>
-          {t('title')}
-        </Title>
+        <Heading>{t('title')}</Heading>
         <CloseButton onClick={putAside} aria-label={t('skip')} title={t('skip')} />
       </Group>
       <ol style={{ margin: 0, padding: 0, listStyle: 'none' }}>
@@ -56,9 +55,7 @@ export function FirstSteps({
                 <Text size="sm" fw={600}>
                   {t(`${key}.title`)} {isDone && `· ${t('done')}`}
                 </Text>
-                <Text size="sm" c="dimmed">
-                  {t(`${key}.${key === 'create' && href === null ? 'whoElse' : 'what'}`)}
-                </Text>
+                <Note>{t(`${key}.${key === 'create' && href === null ? 'whoElse' : 'what'}`)}</Note>
                 {key === next?.key && href && (
                   <Button component={Link} href={href} size="xs" mt={6}>
                     {t(`${key}.title`)}

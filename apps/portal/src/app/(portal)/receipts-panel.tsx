@@ -24,52 +24,50 @@ export default function ReceiptsPanel(): ReactNode {
   return (
     <Section title={t('title')}>
       <Table heads={[t('assignment'), t('receipt'), t('feedback')]}>
-        <tbody>
-          {receipts.map(({ course, assignment, assignmentId, drvmId, copy, feedback }) => (
-            <tr key={`${course}/${assignment}`}>
-              <th scope="row">
-                {assignment}
-                <Note>{course}</Note>
-              </th>
-              <td>{copy ? <Collection {...copy} /> : '–'}</td>
-              <td>
-                {!feedback ? (
-                  '–'
-                ) : (
-                  <>
-                    <Text size="sm" maw={560} style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>
-                      {feedback.comment}
-                    </Text>
-                    {drvmId &&
-                      feedback.files.map((path) => (
-                        <Anchor
-                          key={path}
-                          href={contentOf(drvmId, `${feedback.folder}/${path}`)}
-                          download
-                          size="sm"
-                          mr="xs"
-                        >
-                          {path}
-                        </Anchor>
-                      ))}
-                    {feedback.attachments.length > 0 && (
+        {receipts.map(({ course, assignment, assignmentId, drvmId, copy, feedback }) => (
+          <tr key={`${course}/${assignment}`}>
+            <th scope="row">
+              {assignment}
+              <Note>{course}</Note>
+            </th>
+            <td>{copy ? <Collection {...copy} /> : '–'}</td>
+            <td>
+              {!feedback ? (
+                '–'
+              ) : (
+                <>
+                  <Text size="sm" maw={560} style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>
+                    {feedback.comment}
+                  </Text>
+                  {drvmId &&
+                    feedback.files.map((path) => (
                       <Anchor
-                        href={`${BASE_PATH}/api/v1/receipts/${assignmentId}/attachments`}
+                        key={path}
+                        href={contentOf(drvmId, `${feedback.folder}/${path}`)}
                         download
                         size="sm"
+                        mr="xs"
                       >
-                        {t('attachments', { names: feedback.attachments.join(', ') })}
+                        {path}
                       </Anchor>
-                    )}
-                    <Note>
-                      {feedback.by} · {moment(feedback.at)}
-                    </Note>
-                  </>
-                )}
-              </td>
-            </tr>
-          ))}
-        </tbody>
+                    ))}
+                  {feedback.attachments.length > 0 && (
+                    <Anchor
+                      href={`${BASE_PATH}/api/v1/receipts/${assignmentId}/attachments`}
+                      download
+                      size="sm"
+                    >
+                      {t('attachments', { names: feedback.attachments.join(', ') })}
+                    </Anchor>
+                  )}
+                  <Note>
+                    {feedback.by} · {moment(feedback.at)}
+                  </Note>
+                </>
+              )}
+            </td>
+          </tr>
+        ))}
       </Table>
     </Section>
   );

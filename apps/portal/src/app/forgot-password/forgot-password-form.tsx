@@ -1,7 +1,7 @@
 'use client';
 import { Alert, Anchor, Button, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useLocale, useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { useMutation } from 'urql';
 import { RequestPasswordResetMutation } from '@/graphql/account-links';
 import { Form } from '@/parts/form';
@@ -12,7 +12,7 @@ import { EntryCard } from '@/session/entry-card';
 export function ForgotPasswordForm() {
   const t = useTranslations('forgotPassword');
   const language = useLocale();
-  const [name, setName] = useState('');
+  const [name, setName] = useInputState('');
   const [{ data, error, fetching }, request] = useMutation(RequestPasswordResetMutation);
   return (
     <EntryCard title={t('title')} what={t('what')}>
@@ -23,7 +23,7 @@ export function ForgotPasswordForm() {
           <TextInput
             label={t('name')}
             value={name}
-            onChange={(event) => setName(event.currentTarget.value)}
+            onChange={setName}
             autoComplete="username"
             autoCapitalize="none"
             spellCheck={false}

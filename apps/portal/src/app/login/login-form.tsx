@@ -1,12 +1,13 @@
 'use client';
-import { Alert, Anchor, Button, PasswordInput, Text, TextInput } from '@mantine/core';
+import { Alert, Anchor, Button, PasswordInput, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useRouter, useSearchParams } from 'next/navigation';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { useQuery } from 'urql';
 import { BASE_PATH } from '@/graphql/addresses';
 import { IdentityProviderQuery } from '@/graphql/session';
 import Link from '@/parts/link';
+import { Detail } from '@/parts/small';
 import { EntryCard } from '@/session/entry-card';
 import { SignInForm } from '@/session/sign-in-form';
 import { safePath } from './safe-path';
@@ -18,8 +19,8 @@ export function LoginForm() {
   const next = safePath(asked.get('next'));
   const refused = asked.get('refused');
   const [{ data: ways }] = useQuery({ query: IdentityProviderQuery });
-  const [name, setName] = useState(asked.get('name') ?? '');
-  const [password, setPassword] = useState('');
+  const [name, setName] = useInputState(asked.get('name') ?? '');
+  const [password, setPassword] = useInputState('');
 
   const buttons = (isSending: boolean) => (
     <>
@@ -42,9 +43,7 @@ export function LoginForm() {
           {t('forgot')}
         </Anchor>
       )}
-      <Text size="xs" c="dimmed">
-        {t('firstTime')}
-      </Text>
+      <Detail>{t('firstTime')}</Detail>
     </>
   );
   return (
@@ -58,7 +57,7 @@ export function LoginForm() {
         <TextInput
           label={t('name')}
           value={name}
-          onChange={(event) => setName(event.currentTarget.value)}
+          onChange={setName}
           autoComplete="username"
           autoCapitalize="none"
           spellCheck={false}
@@ -68,7 +67,7 @@ export function LoginForm() {
         <PasswordInput
           label={t('password')}
           value={password}
-          onChange={(event) => setPassword(event.currentTarget.value)}
+          onChange={setPassword}
           autoComplete="current-password"
           visibilityToggleButtonProps={{ 'aria-label': t('showPassword') }}
           required

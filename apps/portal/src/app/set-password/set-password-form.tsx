@@ -1,5 +1,6 @@
 'use client';
 import { Anchor, Button, Loader, PasswordInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
 import { useState, useSyncExternalStore } from 'react';
@@ -65,7 +66,7 @@ function NewPassword({
   const tAccount = useTranslations('account');
   const tLogin = useTranslations('login');
   const router = useRouter();
-  const [password, setPassword] = useState('');
+  const [password, setPassword] = useInputState('');
   const [{ data, error, fetching }, redeem] = useMutation(UseAccountLinkMutation);
   const [, login] = useMutation(LoginMutation);
   const submit = async () => {
@@ -87,7 +88,7 @@ function NewPassword({
           name="password"
           description={tAccount('newPasswordHint')}
           value={password}
-          onChange={(event) => setPassword(event.currentTarget.value)}
+          onChange={setPassword}
           minLength={MIN_PASSWORD_LENGTH}
           autoComplete="new-password"
           visibilityToggleButtonProps={{ 'aria-label': tLogin('showPassword') }}

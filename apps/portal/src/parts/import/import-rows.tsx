@@ -1,9 +1,10 @@
 import type { Localizable } from '@drvs/contracts/localizable';
-import { Group, Stack, Text } from '@mantine/core';
+import { Group, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { Fragment, type ReactNode } from 'react';
 import { useErrorText } from '@/i18n/use-error-text';
 import { type ErrorMessage, textsOf } from '../errors';
+import { Detail } from '../small';
 import { Table } from '../table';
 import { Tag } from '../tag';
 import classes from './import-rows.module.css';
@@ -71,41 +72,35 @@ export function ImportRows<Row extends ImportedRow>({
         tabIndex={0}
       >
         <Table heads={[t('line'), ...columns.map(([head]) => head), t('outcome')]}>
-          <tbody>
-            {sorted.map((row) => (
-              <Fragment key={row.line}>
-                <tr data-refused={row.error ? true : undefined} style={row.error ? { border: 0 } : undefined}>
-                  <td className="numeric">{row.line}</td>
-                  {columns.map(([head, cell]) => (
-                    <td key={head}>{cell(row)}</td>
-                  ))}
-                  <td>
-                    <Tag color={COLORS[row.outcome] ?? 'teal'}>{t(`outcomes.${row.outcome}`)}</Tag>
+          {sorted.map((row) => (
+            <Fragment key={row.line}>
+              <tr data-refused={row.error ? true : undefined} style={row.error ? { border: 0 } : undefined}>
+                <td className="numeric">{row.line}</td>
+                {columns.map(([head, cell]) => (
+                  <td key={head}>{cell(row)}</td>
+                ))}
+                <td>
+                  <Tag color={COLORS[row.outcome] ?? 'teal'}>{t(`outcomes.${row.outcome}`)}</Tag>
+                </td>
+              </tr>
+              {row.error && (
+                <tr data-refused>
+                  <td colSpan={columns.length + 2} style={{ paddingTop: 0, fontWeight: 400 }}>
+                    <b>
+                      {t(row.column ? 'atColumn' : 'atLine', {
+                        line: row.line ?? 0,
+                        column: row.column ?? '',
+                      })}
+                    </b>{' '}
+                    {reasonOf(row, row.error)}
                   </td>
                 </tr>
-                {row.error && (
-                  <tr data-refused>
-                    <td colSpan={columns.length + 2} style={{ paddingTop: 0, fontWeight: 400 }}>
-                      <b>
-                        {t(row.column ? 'atColumn' : 'atLine', {
-                          line: row.line ?? 0,
-                          column: row.column ?? '',
-                        })}
-                      </b>{' '}
-                      {reasonOf(row, row.error)}
-                    </td>
-                  </tr>
-                )}
-              </Fragment>
-            ))}
-          </tbody>
+              )}
+            </Fragment>
+          ))}
         </Table>
       </section>
-      {notices.length > 0 && (
-        <Text size="xs" c="dimmed">
-          {t('notices', { notices: notices.map(translate).join('; ') })}
-        </Text>
-      )}
+      {notices.length > 0 && <Detail>{t('notices', { notices: notices.map(translate).join('; ') })}</Detail>}
     </Stack>
   );
 }

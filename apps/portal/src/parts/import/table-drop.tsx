@@ -3,6 +3,7 @@ import { IconFileSpreadsheet } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { base64Of } from '../base64';
+import { Detail } from '../small';
 import classes from './table-drop.module.css';
 
 /** The API's limit, checked here so that a wrong file is not read and sent first. */
@@ -46,9 +47,7 @@ export function TableDrop({
         <IconFileSpreadsheet size={28} stroke={1.5} aria-hidden />
         <div>
           <b>{file?.name ?? t('drop')}</b>
-          <Text size="xs" c="dimmed">
-            {file ? t('replace') : hint}
-          </Text>
+          <Detail>{file ? t('replace') : hint}</Detail>
         </div>
         <input
           type="file"

@@ -1,5 +1,6 @@
 'use client';
 import { Button, Group, Progress, Stack, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { type CombinedError, useClient } from 'urql';
@@ -7,6 +8,7 @@ import { failureOf } from '@/graphql/operation-failure';
 import { Dialog } from '../dialog';
 import type { ApiError } from '../errors';
 import { DialogButtons, Form } from '../form';
+import { Detail } from '../small';
 import { Table } from '../table';
 import { useErrorWords } from '../use-error-words';
 import { type Begun, type BulkProgress, runBulk } from './run-bulk';
@@ -42,7 +44,7 @@ export function BulkDialog<Item extends { id: string; name: string }>({
   const inWords = useErrorWords();
   // The list behind the dialog goes on changing; the action is for what the user was shown.
   const [items, setItems] = useState(selected);
-  const [typed, setTyped] = useState('');
+  const [typed, setTyped] = useInputState('');
   const [progress, setProgress] = useState<BulkProgress<Item, CombinedError | ApiError> | null>(null);
   const stop = useRef<AbortController>(null);
   useEffect(() => () => stop.current?.abort(), []);
@@ -77,7 +79,7 @@ export function BulkDialog<Item extends { id: string; name: string }>({
               label={t('typeCount', { count: String(items.length) })}
               inputMode="numeric"
               value={typed}
-              onChange={(event) => setTyped(event.currentTarget.value)}
+              onChange={setTyped}
               data-autofocus
             />
           )}
@@ -110,22 +112,18 @@ export function BulkDialog<Item extends { id: string; name: string }>({
         </Text>
         {failures.length > 0 && (
           <Table heads={[t('name'), t('reason')]}>
-            <tbody>
-              {failures.map(({ item, error }) => {
-                const { title: reason, more } = inWords(error);
-                return (
-                  <tr key={item.id}>
-                    <th scope="row">{item.name}</th>
-                    <td>
-                      {reason}
-                      <Text size="xs" c="dimmed">
-                        {more.join(' ')}
-                      </Text>
-                    </td>
-                  </tr>
-                );
-              })}
-            </tbody>
+            {failures.map(({ item, error }) => {
+              const { title: reason, more } = inWords(error);
+              return (
+                <tr key={item.id}>
+                  <th scope="row">{item.name}</th>
+                  <td>
+                    {reason}
+                    <Detail>{more.join(' ')}</Detail>
+                  </td>
+                </tr>
+              );
+            })}
           </Table>
         )}
         <Group justify="flex-end">

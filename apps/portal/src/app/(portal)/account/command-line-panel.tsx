@@ -1,10 +1,11 @@
 'use client';
-import { Anchor, Button, Code, CopyButton, Group, Stack, Text } from '@mantine/core';
+import { Anchor, Button, Code, CopyButton, Group, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useSyncExternalStore } from 'react';
 import { FingerprintQuery } from '@/graphql/account';
 import { BASE_PATH } from '@/graphql/addresses';
 import { Section } from '@/parts/section';
+import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 const PACKAGE = `${BASE_PATH}/api/v1/downloads/drvs-cli.tgz`;
@@ -25,9 +26,7 @@ export function CommandLinePanel() {
   return (
     <Section title={t('title')}>
       <Stack gap="sm">
-        <Text size="sm" c="dimmed">
-          {t('what')}
-        </Text>
+        <Note>{t('what')}</Note>
         <Code block fz="sm" style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>
           {lines}
         </Code>
@@ -43,13 +42,11 @@ export function CommandLinePanel() {
             {t('download')}
           </Anchor>
         </Group>
-        <Text size="sm" c="dimmed">
-          {t('otherwise')}
-        </Text>
+        <Note>{t('otherwise')}</Note>
         {fingerprint && (
-          <Text size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>
+          <Note>
             {t('untrusted')} <Code>--fingerprint {fingerprint}</Code>
-          </Text>
+          </Note>
         )}
       </Stack>
     </Section>

@@ -1,13 +1,14 @@
 'use client';
-import { Button, Checkbox, PasswordInput, Text } from '@mantine/core';
+import { Button, Checkbox, PasswordInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { useMutation } from 'urql';
 import { leaveFor } from '@/graphql/addresses';
 import { ChangeUserMutation } from '@/graphql/departments';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
+import { Note } from '@/parts/small';
 import { useViewer } from '@/session/session';
 
 /** Another password for oneself. All sessions end with it, so that who had the old one is out. */
@@ -15,9 +16,9 @@ export function PasswordForm() {
   const t = useTranslations('account');
   const tLogin = useTranslations('login');
   const { name } = useViewer();
-  const [present, setPresent] = useState('');
-  const [next, setNext] = useState('');
-  const [removeSshKeys, setRemoveSshKeys] = useState(false);
+  const [present, setPresent] = useInputState('');
+  const [next, setNext] = useInputState('');
+  const [removeSshKeys, setRemoveSshKeys] = useInputState(false);
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
     const response = await change({
@@ -36,7 +37,7 @@ export function PasswordForm() {
           label={t('presentPassword')}
           name="currentPassword"
           value={present}
-          onChange={(event) => setPresent(event.currentTarget.value)}
+          onChange={setPresent}
           autoComplete="current-password"
           required
           {...seen}
@@ -46,19 +47,17 @@ export function PasswordForm() {
           name="password"
           description={t('newPasswordHint')}
           value={next}
-          onChange={(event) => setNext(event.currentTarget.value)}
+          onChange={setNext}
           autoComplete="new-password"
           required
           {...seen}
         />
-        <Text size="sm" c="dimmed">
-          {t('passwordWhat')}
-        </Text>
+        <Note>{t('passwordWhat')}</Note>
         <Checkbox
           label={t('removeSshKeys')}
           description={t('removeSshKeysHint')}
           checked={removeSshKeys}
-          onChange={(event) => setRemoveSshKeys(event.currentTarget.checked)}
+          onChange={setRemoveSshKeys}
         />
         <Refusal error={error} />
         <Button type="submit" loading={fetching} style={{ alignSelf: 'start' }}>

@@ -1,5 +1,6 @@
 'use client';
 import { Button, Checkbox, Group, PasswordInput, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -18,8 +19,8 @@ export function ProfileForm({ saved, onDone }: { saved: ProfileQuery['user']; on
   const { name, role } = useViewer();
   const [profile, setProfile] = useState<Profile>({ displayName: saved.displayName, email: saved.email });
   const [base, setBase] = useState(profile);
-  const [linksByName, setLinksByName] = useState(saved.linksByName);
-  const [password, setPassword] = useState('');
+  const [linksByName, setLinksByName] = useInputState(saved.linksByName);
+  const [password, setPassword] = useInputState('');
   const [isSaved, setSaved] = useState(false);
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const changesEmail = profile.email?.toLowerCase() !== base.email?.toLowerCase();
@@ -47,7 +48,7 @@ export function ProfileForm({ saved, onDone }: { saved: ProfileQuery['user']; on
             name="linksByName"
             description={t('linksByNameHint', { name })}
             checked={linksByName}
-            onChange={(event) => setLinksByName(event.currentTarget.checked)}
+            onChange={setLinksByName}
           />
         )}
         {needsPassword && (
@@ -55,7 +56,7 @@ export function ProfileForm({ saved, onDone }: { saved: ProfileQuery['user']; on
             label={t('confirm')}
             name="currentPassword"
             value={password}
-            onChange={(event) => setPassword(event.currentTarget.value)}
+            onChange={setPassword}
             autoComplete="current-password"
             visibilityToggleButtonProps={{ 'aria-label': tLogin('showPassword') }}
             required

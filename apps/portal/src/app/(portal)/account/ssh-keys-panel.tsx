@@ -1,6 +1,7 @@
 'use client';
 
 import { Button, Code, Group, Text, Textarea } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -18,7 +19,7 @@ export function SshKeysPanel() {
   const tAccount = useTranslations('account');
   const moment = useMoment();
   const { data, refresh } = usePolledQuery({ query: SshQuery });
-  const [key, setKey] = useState('');
+  const [key, setKey] = useInputState('');
   const [removed, setRemoved] = useState<{ id: string; name: string } | null>(null);
   const [added, add] = useMutation(AddSshKeyMutation);
   const [, remove] = useMutation(RemoveSshKeyMutation);
@@ -40,26 +41,24 @@ export function SshKeysPanel() {
         )}
         {data.sshKeys.length > 0 && (
           <Table heads={[tAccount('name'), t('fingerprint'), tAccount('lastUsed'), tAccount('actions')]}>
-            <tbody>
-              {data.sshKeys.map(({ id, name, fingerprint, lastUsedAt }) => (
-                <tr key={id}>
-                  <th scope="row">{name}</th>
-                  <td>{fingerprint}</td>
-                  <td className="numeric">{lastUsedAt ? moment(lastUsedAt) : tAccount('never')}</td>
-                  <td>
-                    <Button
-                      size="compact-xs"
-                      variant="subtle"
-                      color="red"
-                      aria-label={t('removeThis', { name })}
-                      onClick={() => setRemoved({ id, name })}
-                    >
-                      {t('remove')}
-                    </Button>
-                  </td>
-                </tr>
-              ))}
-            </tbody>
+            {data.sshKeys.map(({ id, name, fingerprint, lastUsedAt }) => (
+              <tr key={id}>
+                <th scope="row">{name}</th>
+                <td>{fingerprint}</td>
+                <td className="numeric">{lastUsedAt ? moment(lastUsedAt) : tAccount('never')}</td>
+                <td>
+                  <Button
+                    size="compact-xs"
+                    variant="subtle"
+                    color="red"
+                    aria-label={t('removeThis', { name })}
+                    onClick={() => setRemoved({ id, name })}
+                  >
+                    {t('remove')}
+                  </Button>
+                </td>
+              </tr>
+            ))}
           </Table>
         )}
         <Textarea
@@ -68,7 +67,7 @@ export function SshKeysPanel() {
           error={isPrivate && t('private')}
           spellCheck={false}
           value={key}
-          onChange={(event) => setKey(event.currentTarget.value)}
+          onChange={setKey}
           required
         />
         <Refusal error={added.error} />

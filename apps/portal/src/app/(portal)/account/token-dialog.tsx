@@ -1,5 +1,6 @@
 'use client';
 import { NativeSelect, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 import { useMutation, useQuery } from 'urql';
@@ -23,8 +24,8 @@ export default function TokenDialog(ends: DialogEnds) {
   const mayChoose = mayManageDrvms(viewer.role);
   const [{ data: known }] = useQuery({ query: QuotasQuery, pause: !mayChoose });
   const [{ data: listed }] = useQuery({ query: TokenDrvmsQuery });
-  const [drvm, setDrvm] = useState('');
-  const [life, setLife] = useState<string>(LIVES[0]);
+  const [drvm, setDrvm] = useInputState('');
+  const [life, setLife] = useInputState<string>(LIVES[0]);
   const [rights, setRights] = useState<Rights>({ tenant: viewer.tenant ?? null, role: viewer.role });
   const [, create] = useMutation(CreateTokenMutation);
   const act = async ({ text }: FormValues) => {
@@ -63,7 +64,7 @@ export default function TokenDialog(ends: DialogEnds) {
           })),
         ]}
         value={drvm}
-        onChange={(event) => setDrvm(event.currentTarget.value)}
+        onChange={setDrvm}
       />
       {drvm && <AccessField drvm={drvm} />}
       {mayChoose && !drvm && (
@@ -80,7 +81,7 @@ export default function TokenDialog(ends: DialogEnds) {
           label: value === '' ? t('noEnd') : t('inDays', { days: Number(value) }),
         }))}
         value={life}
-        onChange={(event) => setLife(event.currentTarget.value)}
+        onChange={setLife}
       />
     </FormDialog>
   );

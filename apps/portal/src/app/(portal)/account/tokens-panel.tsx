@@ -51,33 +51,31 @@ export function TokensPanel() {
         <Text size="sm">{t('noTokens')}</Text>
       ) : (
         <Table heads={[t('name'), t('rights'), t('lastUsed'), t('expires'), mayMake ? t('actions') : null]}>
-          <tbody>
-            {tokens.map((token) => (
-              <tr key={token.id}>
-                <th scope="row">{token.name}</th>
+          {tokens.map((token) => (
+            <tr key={token.id}>
+              <th scope="row">{token.name}</th>
+              <td>
+                {token.drvm
+                  ? `${token.drvm} · ${tSharing(`access.${token.access}`)}`
+                  : [tShell(`roles.${token.role}`), token.tenant].filter((word) => word).join(' · ')}
+              </td>
+              <td className="numeric">{token.lastUsedAt ? moment(token.lastUsedAt) : t('never')}</td>
+              <td className="numeric">{token.expiresAt ? moment(token.expiresAt) : t('noEnd')}</td>
+              {mayMake && (
                 <td>
-                  {token.drvm
-                    ? `${token.drvm} · ${tSharing(`access.${token.access}`)}`
-                    : [tShell(`roles.${token.role}`), token.tenant].filter((word) => word).join(' · ')}
+                  <Button
+                    size="compact-xs"
+                    variant="subtle"
+                    color="red"
+                    onClick={() => setRevoked(token)}
+                    aria-label={t('revokeThis', { name: token.name })}
+                  >
+                    {t('revoke')}
+                  </Button>
                 </td>
-                <td className="numeric">{token.lastUsedAt ? moment(token.lastUsedAt) : t('never')}</td>
-                <td className="numeric">{token.expiresAt ? moment(token.expiresAt) : t('noEnd')}</td>
-                {mayMake && (
-                  <td>
-                    <Button
-                      size="compact-xs"
-                      variant="subtle"
-                      color="red"
-                      onClick={() => setRevoked(token)}
-                      aria-label={t('revokeThis', { name: token.name })}
-                    >
-                      {t('revoke')}
-                    </Button>
-                  </td>
-                )}
-              </tr>
-            ))}
-          </tbody>
+              )}
+            </tr>
+          ))}
         </Table>
       )}
       {isMaking && <TokenDialog onClose={() => setMaking(false)} onDone={refresh} />}

@@ -1,7 +1,7 @@
 'use client';
-import { Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { AuditQuery } from '@/graphql/audit';
+import { Detail } from '@/parts/small';
 import { SubjectLink } from '@/parts/subject-link';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
@@ -58,27 +58,17 @@ export default function AuditLog() {
           </td>
           <td>
             {actor}
-            {tokenId && (
-              <Text size="xs" c="dimmed">
-                {tokenOwner ? `${tokenOwner} · ${tokenId}` : tokenId}
-              </Text>
-            )}
+            {tokenId && <Detail>{tokenOwner ? `${tokenOwner} · ${tokenId}` : tokenId}</Detail>}
           </td>
           <td>
             <Tag color={colorOf(action)}>{action}</Tag>
           </td>
           <td>
             <SubjectLink subject={object} />
-            {tenant && object !== `tenant/${tenant}` && (
-              <Text size="xs" c="dimmed">
-                {tenant}
-              </Text>
-            )}
+            {tenant && object !== `tenant/${tenant}` && <Detail>{tenant}</Detail>}
           </td>
           <td style={{ minWidth: 240, overflowWrap: 'anywhere' }}>
-            <Text size="xs" c="dimmed">
-              {inWords(details)}
-            </Text>
+            <Detail>{inWords(details)}</Detail>
           </td>
         </tr>
       )}

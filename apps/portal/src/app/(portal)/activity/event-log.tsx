@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import { useSubscription } from 'urql';
 import { EventsQuery, EventsSubscription } from '@/graphql/events';
 import { DrvmLink, NodeLink } from '@/parts/links';
+import { Detail } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
 import { useWords } from '@/parts/use-words';
@@ -52,11 +53,7 @@ export function EventLog() {
               {node && drvm && ' · '}
               {drvm && <DrvmLink name={drvm} size="sm" />}
             </Text>
-            {tenant && (
-              <Text size="xs" c="dimmed">
-                {tenant}
-              </Text>
-            )}
+            {tenant && <Detail>{tenant}</Detail>}
           </td>
         </tr>
       )}

@@ -12,6 +12,7 @@ import { ListTable } from '@/parts/list-table';
 import { Menu, MenuItem } from '@/parts/menu';
 import { notifyOutcome } from '@/parts/notify';
 import { ScreenHead } from '@/parts/screen-head';
+import { Detail } from '@/parts/small';
 import { SubjectLink } from '@/parts/subject-link';
 import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
@@ -136,17 +137,11 @@ function AlertTable({ alerts, onChanged }: { alerts: Alert[]; onChanged: () => v
               <Text size="sm" fw={600}>
                 {alert.rule}
               </Text>
-              <Text size="xs" c="dimmed">
-                {metricWords(alert.metric)}
-              </Text>
+              <Detail>{metricWords(alert.metric)}</Detail>
             </td>
             <td>
               <SubjectLink subject={alert.subject} />
-              {alert.tenant && (
-                <Text size="xs" c="dimmed">
-                  {alert.tenant}
-                </Text>
-              )}
+              {alert.tenant && <Detail>{alert.tenant}</Detail>}
             </td>
             <td className="numeric">
               {t('ofThreshold', {
@@ -156,11 +151,7 @@ function AlertTable({ alerts, onChanged }: { alerts: Alert[]; onChanged: () => v
             </td>
             <td className="numeric">
               {moment(alert.firedAt ?? alert.since)}
-              {alert.resolvedAt && (
-                <Text size="xs" c="dimmed">
-                  {t('until', { at: moment(alert.resolvedAt) })}
-                </Text>
-              )}
+              {alert.resolvedAt && <Detail>{t('until', { at: moment(alert.resolvedAt) })}</Detail>}
             </td>
             {maySilence && (
               <td>

@@ -1,4 +1,5 @@
 import { Alert, Button, Checkbox } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -16,7 +17,7 @@ export function RecoveryHold() {
   const { data, refresh } = usePolledQuery({ query: RecoveryQuery }, REFRESH_MS);
   const [, confirm] = useMutation(ConfirmRecoveryMutation);
   const [isConfirming, setConfirming] = useState(false);
-  const [keepCredentials, setKeepCredentials] = useState(false);
+  const [keepCredentials, setKeepCredentials] = useInputState(false);
   if (!data?.recovery.restoredAt) return null;
   const { restoredAt, leases, deletions, silentNodes, users, tokens, sshKeys } = data.recovery;
   const held = [
@@ -50,7 +51,7 @@ export function RecoveryHold() {
             label={t('keepCredentials')}
             description={t('keepCredentialsHint')}
             checked={keepCredentials}
-            onChange={(event) => setKeepCredentials(event.currentTarget.checked)}
+            onChange={setKeepCredentials}
           />
         </ConfirmDialog>
       )}

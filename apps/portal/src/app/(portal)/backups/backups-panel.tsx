@@ -21,6 +21,7 @@ import { MenuItem } from '@/parts/menu';
 import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
 import { RowMenu } from '@/parts/row-menu';
+import { Detail, Note } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -78,9 +79,7 @@ export function BackupsPanel({ drvm }: { drvm?: string }) {
       {!backups ? (
         <Awaited error={error} onRetry={refresh} height={80} />
       ) : backups.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {t('none')}
-        </Text>
+        <Note>{t('none')}</Note>
       ) : (
         <ListTable
           label={t('stored')}
@@ -146,36 +145,30 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
     <tr>
       <th scope="row">
         {name}
-        <Text size="xs" c="dimmed">
-          {tenant}
-        </Text>
+        <Detail>{tenant}</Detail>
       </th>
       <td>
         {moment(createdAt)}
         {backup.replacedBy && <Text size="xs">{t('beforeRestore')}</Text>}
-        <Text size="xs" c="dimmed">
+        <Detail>
           {backup.keptUntil && !isForeign
             ? t('keptUntil', { at: moment(backup.keptUntil) })
             : t(isForeign ? 'foreign' : isScheduled ? 'scheduled' : 'manual')}
-        </Text>
+        </Detail>
       </td>
       <td className="numeric">
         {bytes(backup.bytes)}
-        <Text size="xs" c="dimmed">
+        <Detail>
           {t('files', { count: files })}
           {jobs ? `, ${t('jobs', { count: jobs })}` : null}
-        </Text>
-        {typeof readBytes === 'number' && (
-          <Text size="xs" c="dimmed">
-            {t('read', { size: bytes(readBytes) })}
-          </Text>
-        )}
+        </Detail>
+        {typeof readBytes === 'number' && <Detail>{t('read', { size: bytes(readBytes) })}</Detail>}
       </td>
       <td>
         <Tag color={COLORS[state] ?? 'gray'}>{t(`states.${state}`)}</Tag>
-        <Text size="xs" c="dimmed" maw={320} style={{ overflowWrap: 'anywhere' }}>
+        <Detail maw={320} style={{ overflowWrap: 'anywhere' }}>
           {damage}
-        </Text>
+        </Detail>
       </td>
       {onAction && (
         <td>

@@ -1,5 +1,4 @@
 'use client';
-import { Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { FinalBackupsQuery } from '@/graphql/backups';
@@ -7,6 +6,7 @@ import { useAmounts } from '@/parts/amounts';
 import { FinalBackupDownload } from '@/parts/final-backup-download';
 import { ListTable } from '@/parts/list-table';
 import { Section } from '@/parts/section';
+import { Detail } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
@@ -29,9 +29,7 @@ export function FinalBackupsPanel(): ReactNode {
           <tr key={backup.id}>
             <th scope="row">
               {backup.drvm}
-              <Text size="xs" c="dimmed">
-                {backup.tenant}
-              </Text>
+              <Detail>{backup.tenant}</Detail>
             </th>
             <td>{moment(backup.deletedAt)}</td>
             <td>{moment(backup.keptUntil)}</td>

@@ -7,6 +7,7 @@ import { BackupRepositoryQuery, SetBackupRepositoryMutation } from '@/graphql/ba
 import { SetSettingMutation, SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
 import { Section } from '@/parts/section';
+import { Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -62,9 +63,7 @@ export function RepositoryPanel() {
         <Text size="sm" ff="monospace" style={{ overflowWrap: 'anywhere' }}>
           {location}
         </Text>
-        <Text size="sm" c="dimmed">
-          {t(passwordFile ? 'passwordInFolder' : 'passwordByHand')}
-        </Text>
+        <Note>{t(passwordFile ? 'passwordInFolder' : 'passwordByHand')}</Note>
       </Section>
       <Section title={t('schedule')} aside={editButton('schedule')}>
         <Text size="sm">
@@ -73,11 +72,7 @@ export function RepositoryPanel() {
             : t(scheduled === 'control-plane' ? 'controlPlaneOnly' : 'noSchedule')}
           {nextRunAt && ` · ${t('nextRun', { at: moment(nextRunAt) })}`}
         </Text>
-        {schedule && (
-          <Text size="sm" c="dimmed">
-            {t('retention', schedule)}
-          </Text>
-        )}
+        {schedule && <Note>{t('retention', schedule)}</Note>}
       </Section>
       {edited === 'repository' && (
         <FieldsDialog

@@ -1,5 +1,6 @@
 'use client';
 import { Button, Group, Stack, Text, Textarea } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation, useQuery } from 'urql';
@@ -45,7 +46,7 @@ export default function AnswerQuotaDialog({
   const { amount } = useAmounts();
   const [{ data: room }] = useQuery({ query: ClusterRoomQuery });
   const [typed, setTyped] = useState<TypedAmounts>(request.more);
-  const [answer, setAnswer] = useState('');
+  const [answer, setAnswer] = useInputState('');
   const [approving, approve] = useMutation(ApproveQuotaRequestMutation);
   const [refusing, refuse] = useMutation(RefuseQuotaRequestMutation);
   const up = room?.nodes.nodes.filter(({ state }) => state === 'up');
@@ -71,18 +72,16 @@ export default function AnswerQuotaDialog({
         </Text>
         <ScrollBox label={t('figures')}>
           <Table heads={['', ...METRICS.map((metric) => tMetrics(metric))]}>
-            <tbody>
-              {row(t('asksFor'), (metric) =>
-                request.more[metric] > 0 ? `+ ${amount(metric, request.more[metric])}` : '–',
-              )}
-              {department &&
-                row(t('quotaNow'), (metric) => {
-                  const quota = department.quota[metric];
-                  return typeof quota === 'number' ? amount(metric, quota) : t('noLimit');
-                })}
-              {department && row(t('holdsNow'), (metric) => amount(metric, department.used[metric]))}
-              {row(t('clusterFree'), (metric) => (up ? amount(metric, free(metric) ?? 0) : '…'))}
-            </tbody>
+            {row(t('asksFor'), (metric) =>
+              request.more[metric] > 0 ? `+ ${amount(metric, request.more[metric])}` : '–',
+            )}
+            {department &&
+              row(t('quotaNow'), (metric) => {
+                const quota = department.quota[metric];
+                return typeof quota === 'number' ? amount(metric, quota) : t('noLimit');
+              })}
+            {department && row(t('holdsNow'), (metric) => amount(metric, department.used[metric]))}
+            {row(t('clusterFree'), (metric) => (up ? amount(metric, free(metric) ?? 0) : '…'))}
           </Table>
         </ScrollBox>
         <Text size="sm" fw={600}>
@@ -97,7 +96,7 @@ export default function AnswerQuotaDialog({
           minRows={2}
           maxLength={1000}
           value={answer}
-          onChange={(change) => setAnswer(change.currentTarget.value)}
+          onChange={setAnswer}
         />
         <Refusal error={approving.error ?? refusing.error} />
         <Group justify="flex-end">

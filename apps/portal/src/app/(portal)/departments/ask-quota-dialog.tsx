@@ -1,5 +1,6 @@
 'use client';
 import { NativeSelect, Text, Textarea } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -23,9 +24,9 @@ export default function AskQuotaDialog({
   onDone: () => void;
 }) {
   const t = useTranslations('quotaRequests');
-  const [tenant, setTenant] = useState(departments[0] ?? '');
+  const [tenant, setTenant] = useInputState(departments[0] ?? '');
   const [typed, setTyped] = useState(typedOf());
-  const [reason, setReason] = useState('');
+  const [reason, setReason] = useInputState('');
   const [{ fetching, error }, ask] = useMutation(RequestQuotaMutation);
   const isWhole = reason.trim() !== '' && METRICS.some((metric) => Number(typed[metric]) > 0);
   const submit = async () => {
@@ -40,12 +41,7 @@ export default function AskQuotaDialog({
       <Form onSubmit={submit}>
         <Text size="sm">{t('askHint')}</Text>
         {departments.length > 1 && (
-          <NativeSelect
-            label={t('department')}
-            data={[...departments]}
-            value={tenant}
-            onChange={(change) => setTenant(change.currentTarget.value)}
-          />
+          <NativeSelect label={t('department')} data={[...departments]} value={tenant} onChange={setTenant} />
         )}
         <AmountFields typed={typed} onType={setTyped} />
         <Textarea
@@ -57,7 +53,7 @@ export default function AskQuotaDialog({
           minRows={2}
           maxLength={1000}
           value={reason}
-          onChange={(change) => setReason(change.currentTarget.value)}
+          onChange={setReason}
         />
         <Refusal error={error} />
         <DialogButtons onClose={onClose} type="submit" loading={fetching} disabled={!isWhole}>

@@ -1,5 +1,6 @@
 'use client';
 import { Alert, Button, Group, NativeSelect } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -31,7 +32,7 @@ export default function ImportPeopleDialog({
   const tProfile = useTranslations('profile');
   const tRoles = useTranslations('shell.roles');
   const viewer = useViewer();
-  const [tenant, setTenant] = useState(viewer.tenant ?? departments[0]);
+  const [tenant, setTenant] = useInputState(viewer.tenant ?? departments[0]);
   const [file, setFile] = useState<TableFile | null>(null);
   const [isSaved, setSaved] = useState(false);
   const [imported, run] = useMutation(ImportPeopleMutation);
@@ -69,7 +70,7 @@ export default function ImportPeopleDialog({
             maw={320}
             data={departments}
             value={tenant}
-            onChange={(event) => setTenant(event.currentTarget.value)}
+            onChange={setTenant}
           />
         )}
         {!imported.data && <TableDrop file={file} hint={t('people.hint')} onFile={setFile} />}

@@ -1,5 +1,6 @@
 'use client';
 import { Alert, Button, Checkbox, Group, SegmentedControl, Stack, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useLocale, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -25,7 +26,7 @@ export function LinkForm({
   const language = useLocale();
   const moment = useMoment();
   const [purpose, setPurpose] = useState<string>(firstPurpose);
-  const [mail, setMail] = useState(false);
+  const [mail, setMail] = useInputState(false);
   const [{ data, error, fetching }, create] = useMutation(CreateAccountLinkMutation);
   if (!data)
     return (
@@ -37,13 +38,7 @@ export function LinkForm({
           value={purpose}
           onChange={setPurpose}
         />
-        {email && (
-          <Checkbox
-            label={t('mail', { email })}
-            checked={mail}
-            onChange={(event) => setMail(event.currentTarget.checked)}
-          />
-        )}
+        {email && <Checkbox label={t('mail', { email })} checked={mail} onChange={setMail} />}
         <FormEnd error={error} does={t(mail ? 'send' : 'create')} isSending={fetching} onClose={onClose} />
       </Form>
     );

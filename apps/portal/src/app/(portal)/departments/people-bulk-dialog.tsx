@@ -1,7 +1,7 @@
 'use client';
 import { NativeSelect, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { useClient } from 'urql';
 import { ChangeUserMutation, RemoveUserMutation } from '@/graphql/departments';
 import { ChangeGroupMutation, GroupsQuery } from '@/graphql/groups';
@@ -25,8 +25,8 @@ export default function PeopleBulkDialog({
   const t = useTranslations(`departments.bulk.${action}`);
   const tProfile = useTranslations('profile');
   const client = useClient();
-  const [group, setGroup] = useState('');
-  const [lastDay, setLastDay] = useState('');
+  const [group, setGroup] = useInputState('');
+  const [lastDay, setLastDay] = useInputState('');
   const groups = usePolledQuery({ query: GroupsQuery, pause: action !== 'group' })
     .data?.groups.nodes.filter(({ tenant }) => people.some((person) => person.tenant === tenant))
     .map(({ id, name, tenant }) => ({ value: id, label: `${name} (${tenant})` }));
@@ -60,7 +60,7 @@ export default function PeopleBulkDialog({
           data={['', ...(groups ?? [])]}
           error={groups?.length === 0 && t('none')}
           value={group}
-          onChange={(event) => setGroup(event.currentTarget.value)}
+          onChange={setGroup}
         />
       )}
       {action === 'expire' && (
@@ -70,7 +70,7 @@ export default function PeopleBulkDialog({
           type="date"
           max="9999-12-30"
           value={lastDay}
-          onChange={(event) => setLastDay(event.currentTarget.value)}
+          onChange={setLastDay}
         />
       )}
     </BulkDialog>

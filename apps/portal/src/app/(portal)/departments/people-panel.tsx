@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack, Text, Title } from '@mantine/core';
+import { Button, Group, Stack } from '@mantine/core';
 import { IconFileImport } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
@@ -7,6 +7,7 @@ import { useState } from 'react';
 import { ListTable } from '@/parts/list-table';
 import { ListControls, Selectable } from '@/parts/lists/list-controls';
 import { type Filter, useList } from '@/parts/lists/use-list';
+import { Detail, Heading } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { CourseAccountsAlert } from './course-accounts-alert';
@@ -79,9 +80,7 @@ export function PeoplePanel({
   return (
     <Stack gap="xs">
       <Group justify="space-between">
-        <Title order={2} fz={18}>
-          {t('people')}
-        </Title>
+        <Heading>{t('people')}</Heading>
         {mayManage && departments.length > 0 && (
           <Button
             size="xs"
@@ -111,30 +110,26 @@ export function PeoplePanel({
               <th scope="row">
                 <Selectable list={mayManage ? list : null} item={person}>
                   {person.name}
-                  <Text size="xs" c="dimmed" fw={400}>
+                  <Detail fw={400}>
                     {[person.displayName, person.email]
                       .filter((text) => text && text !== person.name)
                       .join(' · ')}
-                  </Text>
+                  </Detail>
                 </Selectable>
               </th>
               <td>{person.tenant ?? t('wholeCluster')}</td>
               <td>
                 {roleOf(person.role)}
-                {person.restricted && (
-                  <Text size="xs" c="dimmed">
-                    {t('restricted')}
-                  </Text>
-                )}
+                {person.restricted && <Detail>{t('restricted')}</Detail>}
               </td>
               <td>
                 <Tag color={person.state === 'active' ? 'teal' : 'orange'}>{t(`states.${person.state}`)}</Tag>
                 {person.expiresAt && (
-                  <Text size="xs" c="dimmed">
+                  <Detail>
                     {t('until', {
                       day: format.dateTime(new Date(person.expiresAt), { dateStyle: 'medium' }),
                     })}
-                  </Text>
+                  </Detail>
                 )}
               </td>
               <td className="numeric">

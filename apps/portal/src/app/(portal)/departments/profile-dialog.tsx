@@ -1,5 +1,6 @@
 'use client';
 import { Checkbox, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -19,7 +20,7 @@ export function ProfileDialog({ person, ...ends }: DialogEnds & { person: Person
   const [profile, setProfile] = useState<Profile>({ displayName: person.displayName, email: person.email });
   const [siteAccount, setSiteAccount] = useState(person.siteAccount ?? '');
   const [subject, setSubject] = useState(person.oidcSubject ?? '');
-  const [linksByName, setLinksByName] = useState(person.linksByName);
+  const [linksByName, setLinksByName] = useInputState(person.linksByName);
   const isLinkable = person.role === 'member' && subject === '';
   const { role } = useViewer();
   const base = useBase(person);
@@ -80,7 +81,7 @@ export function ProfileDialog({ person, ...ends }: DialogEnds & { person: Person
           name="linksByName"
           description={t('linksByNameHint', { name: person.name })}
           checked={linksByName}
-          onChange={(event) => setLinksByName(event.currentTarget.checked)}
+          onChange={setLinksByName}
         />
       )}
     </FormDialog>

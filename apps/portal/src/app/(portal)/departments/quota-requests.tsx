@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Text, Title } from '@mantine/core';
+import { Button, Group } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -10,6 +10,7 @@ import { QuotaRequestsQuery, WithdrawQuotaRequestMutation } from '@/graphql/quot
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { ListTable } from '@/parts/list-table';
 import { notifyOutcome } from '@/parts/notify';
+import { Heading, Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -51,9 +52,7 @@ export function QuotaRequests({
   return (
     <>
       <Group justify="space-between">
-        <Title order={2} fz={18}>
-          {t('title')}
-        </Title>
+        <Heading>{t('title')}</Heading>
         {mayAsk && !isSupra && (
           <Button
             variant="default"
@@ -66,9 +65,7 @@ export function QuotaRequests({
         )}
       </Group>
       {requests.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {isSupra ? t('none') : t('noneOwn')}
-        </Text>
+        <Note>{isSupra ? t('none') : t('noneOwn')}</Note>
       ) : (
         <ListTable
           label={t('title')}

@@ -1,5 +1,6 @@
 'use client';
 import { Checkbox, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -20,8 +21,8 @@ export default function UserDialog({
   const t = useTranslations('departments');
   const viewer = useViewer();
   const [profile, setProfile] = useState<Profile>({});
-  const [invites, setInvites] = useState(false);
-  const [isRestricted, setRestricted] = useState(false);
+  const [invites, setInvites] = useInputState(false);
+  const [isRestricted, setRestricted] = useInputState(false);
   const [rights, setRights] = useState<Rights>(() => {
     const tenant = viewer.tenant ?? departments[0] ?? null;
     return { tenant, role: tenant === null ? 'auditor' : 'member' };
@@ -61,14 +62,10 @@ export default function UserDialog({
           label={t('restricted')}
           description={t('restrictWhat')}
           checked={isRestricted}
-          onChange={(event) => setRestricted(event.currentTarget.checked)}
+          onChange={setRestricted}
         />
       )}
-      <Checkbox
-        label={t('invite')}
-        checked={invites}
-        onChange={(event) => setInvites(event.currentTarget.checked)}
-      />
+      <Checkbox label={t('invite')} checked={invites} onChange={setInvites} />
     </FormDialog>
   );
 }

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack, Text } from '@mantine/core';
+import { Button, Group, Stack } from '@mantine/core';
 import { IconFileImport, IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -18,6 +18,7 @@ import { ListControls, Selectable } from '@/parts/lists/list-controls';
 import { useAllPages } from '@/parts/lists/use-all-pages';
 import { type Filter, useList } from '@/parts/lists/use-list';
 import { ScreenHead } from '@/parts/screen-head';
+import { Detail } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
 import { mayManageDrvms, useViewer } from '@/session/session';
@@ -121,19 +122,11 @@ export function DrvmsScreen() {
                   </td>
                   <td>
                     <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} />
-                    {drvm.detail && (
-                      <Text size="xs" c="dimmed" maw={260}>
-                        {translate(drvm.detailText ?? drvm.detail)}
-                      </Text>
-                    )}
+                    {drvm.detail && <Detail maw={260}>{translate(drvm.detailText ?? drvm.detail)}</Detail>}
                   </td>
                   <td>
                     {drvm.tenant}
-                    {drvm.owner && (
-                      <Text size="xs" c="dimmed">
-                        {tSharing('owner', { owner: drvm.owner })}
-                      </Text>
-                    )}
+                    {drvm.owner && <Detail>{tSharing('owner', { owner: drvm.owner })}</Detail>}
                   </td>
                   <td style={{ minWidth: 200 }}>{drvm.slices.map((slice) => slice.node).join(', ')}</td>
                   <td className="numeric">

@@ -24,23 +24,21 @@ export default function QueuePanel(): ReactNode {
   return (
     <Section title={t('title')}>
       <Table heads={['#', 'DRVM', t('reason'), '']}>
-        <tbody>
-          {waiting.map(({ id, position, name, tenant, requestedBy, reason, reasonText }) => (
-            <tr key={id}>
-              <td>{position}</td>
-              <th scope="row">
-                {name}
-                <Note>
-                  {tenant} · {requestedBy}
-                </Note>
-              </th>
-              <td>{translate(reasonText ?? reason)}</td>
-              <td>
-                <SmallButton onClick={() => setWithdrawn({ id, name })}>{t('withdraw')}</SmallButton>
-              </td>
-            </tr>
-          ))}
-        </tbody>
+        {waiting.map(({ id, position, name, tenant, requestedBy, reason, reasonText }) => (
+          <tr key={id}>
+            <td>{position}</td>
+            <th scope="row">
+              {name}
+              <Note>
+                {tenant} · {requestedBy}
+              </Note>
+            </th>
+            <td>{translate(reasonText ?? reason)}</td>
+            <td>
+              <SmallButton onClick={() => setWithdrawn({ id, name })}>{t('withdraw')}</SmallButton>
+            </td>
+          </tr>
+        ))}
       </Table>
       {withdrawn && (
         <ConfirmDialog

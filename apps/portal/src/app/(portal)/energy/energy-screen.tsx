@@ -12,6 +12,7 @@ import { NodeLink } from '@/parts/links';
 import { Rejected } from '@/parts/rejected';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
+import { Detail, Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { Trouble } from '@/parts/trouble';
@@ -89,15 +90,11 @@ export function EnergyScreen() {
 function Figure({ name, value, detail }: { name: string; value: string; detail: string }) {
   return (
     <Paper className="card" p="md" radius="md">
-      <Text size="sm" c="dimmed">
-        {name}
-      </Text>
+      <Note>{name}</Note>
       <Text fz={24} fw={650} className="numeric">
         {value}
       </Text>
-      <Text size="xs" c="dimmed" className="numeric">
-        {detail}
-      </Text>
+      <Detail className="numeric">{detail}</Detail>
     </Paper>
   );
 }
@@ -159,23 +156,21 @@ function ByNode({ nodes }: { nodes: Report['nodes'] }) {
   return (
     <Section title={t('byNode')}>
       <Table heads={[t('node'), t('power'), t('now'), t('today'), t('month'), t('saved'), t('source')]}>
-        <tbody>
-          {sorted.map((each) => (
-            <tr key={each.node} className={each.state === 'off' ? 'hatched' : undefined}>
-              <th scope="row">
-                <NodeLink name={each.node} />
-              </th>
-              <td>
-                <StateBadge state={each.state} size="xs" />
-              </td>
-              <td className="figure">{watts(each.watts)}</td>
-              <td className="figure">{kWh(each.todayKWh)}</td>
-              <td className="figure">{kWh(each.monthKWh)}</td>
-              <td className="figure">{kWh(each.savedKWh)}</td>
-              <td>{tNode(`sources.${each.source}`)}</td>
-            </tr>
-          ))}
-        </tbody>
+        {sorted.map((each) => (
+          <tr key={each.node} className={each.state === 'off' ? 'hatched' : undefined}>
+            <th scope="row">
+              <NodeLink name={each.node} />
+            </th>
+            <td>
+              <StateBadge state={each.state} size="xs" />
+            </td>
+            <td className="figure">{watts(each.watts)}</td>
+            <td className="figure">{kWh(each.todayKWh)}</td>
+            <td className="figure">{kWh(each.monthKWh)}</td>
+            <td className="figure">{kWh(each.savedKWh)}</td>
+            <td>{tNode(`sources.${each.source}`)}</td>
+          </tr>
+        ))}
       </Table>
     </Section>
   );
@@ -199,37 +194,35 @@ function ByDepartment({ report }: { report: Report }) {
         <Alert color="gray">{t('nothingYet')}</Alert>
       ) : (
         <Table heads={[t('department'), 'DRVM', t('today'), t('month'), t('part')]}>
-          <tbody>
-            {departments.flatMap((department) => [
-              <tr key={department.tenant} style={{ fontWeight: 600 }}>
-                <th scope="row">{department.tenant}</th>
-                <td>{t('all')}</td>
-                <td className="figure">{kWh(department.todayKWh)}</td>
-                <td className="figure">{kWh(department.monthKWh)}</td>
-                <td className="figure">{part(department.monthKWh)}</td>
-              </tr>,
-              ...drvms
-                .filter(({ tenant }) => tenant === department.tenant)
-                .map((each) => (
-                  <tr key={`${each.tenant}/${each.drvm}`}>
-                    <td />
-                    <td>{each.drvm}</td>
-                    <td className="figure">{kWh(each.todayKWh)}</td>
-                    <td className="figure">{kWh(each.monthKWh)}</td>
-                    <td className="figure">{part(each.monthKWh)}</td>
-                  </tr>
-                )),
-            ])}
-            {viewer.tenant === null && (
-              <tr>
-                <th scope="row">{t('unallocated')}</th>
-                <td />
-                <td className="figure">–</td>
-                <td className="figure">{kWh(report.unallocatedKWh)}</td>
-                <td className="figure">{part(report.unallocatedKWh)}</td>
-              </tr>
-            )}
-          </tbody>
+          {departments.flatMap((department) => [
+            <tr key={department.tenant} style={{ fontWeight: 600 }}>
+              <th scope="row">{department.tenant}</th>
+              <td>{t('all')}</td>
+              <td className="figure">{kWh(department.todayKWh)}</td>
+              <td className="figure">{kWh(department.monthKWh)}</td>
+              <td className="figure">{part(department.monthKWh)}</td>
+            </tr>,
+            ...drvms
+              .filter(({ tenant }) => tenant === department.tenant)
+              .map((each) => (
+                <tr key={`${each.tenant}/${each.drvm}`}>
+                  <td />
+                  <td>{each.drvm}</td>
+                  <td className="figure">{kWh(each.todayKWh)}</td>
+                  <td className="figure">{kWh(each.monthKWh)}</td>
+                  <td className="figure">{part(each.monthKWh)}</td>
+                </tr>
+              )),
+          ])}
+          {viewer.tenant === null && (
+            <tr>
+              <th scope="row">{t('unallocated')}</th>
+              <td />
+              <td className="figure">–</td>
+              <td className="figure">{kWh(report.unallocatedKWh)}</td>
+              <td className="figure">{part(report.unallocatedKWh)}</td>
+            </tr>
+          )}
         </Table>
       )}
     </Section>

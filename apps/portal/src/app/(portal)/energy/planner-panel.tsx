@@ -9,6 +9,7 @@ import { errorCode } from '@/parts/errors';
 import { notifyDone } from '@/parts/notify';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Section } from '@/parts/section';
+import { Detail } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -150,7 +151,7 @@ export default function PlannerPanel() {
           />
         )}
         <Group justify="space-between">
-          <Text size="xs" c="dimmed">
+          <Detail>
             {settings.updatedAt &&
               t('changed', {
                 by: settings.updatedBy ?? '',
@@ -159,7 +160,7 @@ export default function PlannerPanel() {
                   timeStyle: 'short',
                 }),
               })}
-          </Text>
+          </Detail>
           {mayChange && (
             <Group>
               <Button

@@ -1,5 +1,6 @@
 'use client';
-import { Checkbox, Text } from '@mantine/core';
+import { Checkbox } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -7,6 +8,7 @@ import type { SelfServiceQuery } from '@/gen/graphql';
 import { SetSelfServiceMutation } from '@/graphql/groups';
 import { FormDialog } from '@/parts/form-dialog';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { Detail } from '@/parts/small';
 import { useBase } from '@/parts/use-edits';
 import { AmountFields, limitsOf, typedOf } from '../departments/amount-fields';
 
@@ -22,7 +24,7 @@ export default function PersonalQuotaDialog({
   onClose: () => void;
 }) {
   const t = useTranslations('groups.selfService');
-  const [isOn, setOn] = useState(true);
+  const [isOn, setOn] = useInputState(true);
   const [drvms, setDrvms] = useState<Quantity>(quota?.drvms ?? 1);
   const [amounts, setAmounts] = useState(typedOf(quota));
   const [, set] = useMutation(SetSelfServiceMutation);
@@ -31,14 +33,12 @@ export default function PersonalQuotaDialog({
     set({ tenant, base, quota: isOn ? { drvms: Number(drvms), ...limitsOf(amounts) } : null });
   return (
     <FormDialog title={t('title')} does={t('save')} isNarrow act={act} onClose={onClose}>
-      <Checkbox label={t('allow')} checked={isOn} onChange={(event) => setOn(event.currentTarget.checked)} />
+      <Checkbox label={t('allow')} checked={isOn} onChange={setOn} />
       {isOn && (
         <>
           <QuantityInput kind="whole" label={t('count')} value={drvms} onChange={setDrvms} min={1} required />
           <AmountFields typed={amounts} onType={setAmounts} />
-          <Text size="xs" c="dimmed">
-            {t('noLimit')}
-          </Text>
+          <Detail>{t('noLimit')}</Detail>
         </>
       )}
     </FormDialog>

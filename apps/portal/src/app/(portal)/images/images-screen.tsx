@@ -14,6 +14,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
+import { Detail, Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
@@ -65,9 +66,7 @@ export function ImagesScreen() {
       {!images ? (
         <Awaited error={error} onRetry={refresh} height={80} />
       ) : images.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {t('none')}
-        </Text>
+        <Note>{t('none')}</Note>
       ) : (
         <ListTable
           label={t('title')}
@@ -108,26 +107,24 @@ function ImageRow({ image, onDelete }: { image: Image; onDelete: (() => void) | 
     <tr>
       <th scope="row">
         {image.name}
-        <Text size="xs" c="dimmed">
-          {image.tenant}
-        </Text>
+        <Detail>{image.tenant}</Detail>
       </th>
       <td>
         {t(`sources.${image.source}`)}
-        <Text size="xs" c="dimmed" maw={320} style={{ overflowWrap: 'anywhere' }}>
+        <Detail maw={320} style={{ overflowWrap: 'anywhere' }}>
           {image.origin.split('@')[0]}
-        </Text>
+        </Detail>
       </td>
       <td className="numeric">
         {bytes(image.sizeBytes)}
         {image.disk && (
-          <Text size="xs" c="dimmed">
+          <Detail>
             {t(image.disk.cdrom ? 'cd' : image.disk.disks ? 'disks' : 'disk', {
               count: image.disk.disks ?? 1,
               firmware: image.disk.firmware.toUpperCase(),
               size: bytes(image.disk.virtualBytes),
             })}
-          </Text>
+          </Detail>
         )}
       </td>
       <td>{image.drvms.join(', ') || t('unused')}</td>

@@ -52,26 +52,24 @@ export function JobsScreen(): ReactNode {
               </Note>
             ) : (
               <Table heads={[t('job'), t('user'), t('state'), t('elapsed'), 'CPU', t('nodes')]}>
-                <tbody>
-                  {jobs.map((job) => (
-                    <tr key={job.id}>
-                      <th scope="row" style={{ overflowWrap: 'anywhere' }}>
-                        <Anchor component={Link} href={jobHref({ name: drvm, id: drvmId }, job.id)} inherit>
-                          {job.id} {job.name}
-                        </Anchor>
-                      </th>
-                      <td>{job.user}</td>
-                      <td>
-                        <StateBadge state={BADGES[job.state] ?? 'running'} /> {job.reason}
-                      </td>
-                      <td className="numeric">
-                        {job.state === 'PENDING' ? '–' : duration(job.elapsedSeconds * 1_000)}
-                      </td>
-                      <td className="figure">{job.cpus}</td>
-                      <td>{job.nodes.join(', ')}</td>
-                    </tr>
-                  ))}
-                </tbody>
+                {jobs.map((job) => (
+                  <tr key={job.id}>
+                    <th scope="row" style={{ overflowWrap: 'anywhere' }}>
+                      <Anchor component={Link} href={jobHref({ name: drvm, id: drvmId }, job.id)} inherit>
+                        {job.id} {job.name}
+                      </Anchor>
+                    </th>
+                    <td>{job.user}</td>
+                    <td>
+                      <StateBadge state={BADGES[job.state] ?? 'running'} /> {job.reason}
+                    </td>
+                    <td className="numeric">
+                      {job.state === 'PENDING' ? '–' : duration(job.elapsedSeconds * 1_000)}
+                    </td>
+                    <td className="figure">{job.cpus}</td>
+                    <td>{job.nodes.join(', ')}</td>
+                  </tr>
+                ))}
               </Table>
             )}
           </Section>

@@ -40,36 +40,34 @@ export function NetworkScreen(): ReactNode {
           <Table
             heads={['DRVM', t('outbound'), t('ports'), t('address'), isSupra ? tConfirm('actions') : null]}
           >
-            <tbody>
-              {data.drvmGrants.nodes.map((network) => (
-                <tr key={network.drvmId}>
-                  <th scope="row">
-                    <DrvmLink name={network.drvm} id={network.drvmId} />
-                  </th>
-                  <td>{network.outbound.join(', ') || '–'}</td>
-                  <td>
-                    {portsOf(network).join(', ') || '–'}
-                    {network.closedOn.length > 0 && (
-                      <Note>{t('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
-                    )}
-                  </td>
-                  <td>
-                    {network.address ?? '–'}
-                    {network.open.length > 0 && <Note>{openPortsOf(network).join(' ')}</Note>}
-                  </td>
-                  {isSupra && (
-                    <td>
-                      <SmallButton
-                        aria-label={tConfirm('editThis', { name: network.drvm })}
-                        onClick={() => setEdited(network)}
-                      >
-                        {tConfirm('edit')}
-                      </SmallButton>
-                    </td>
+            {data.drvmGrants.nodes.map((network) => (
+              <tr key={network.drvmId}>
+                <th scope="row">
+                  <DrvmLink name={network.drvm} id={network.drvmId} />
+                </th>
+                <td>{network.outbound.join(', ') || '–'}</td>
+                <td>
+                  {portsOf(network).join(', ') || '–'}
+                  {network.closedOn.length > 0 && (
+                    <Note>{t('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
                   )}
-                </tr>
-              ))}
-            </tbody>
+                </td>
+                <td>
+                  {network.address ?? '–'}
+                  {network.open.length > 0 && <Note>{openPortsOf(network).join(' ')}</Note>}
+                </td>
+                {isSupra && (
+                  <td>
+                    <SmallButton
+                      aria-label={tConfirm('editThis', { name: network.drvm })}
+                      onClick={() => setEdited(network)}
+                    >
+                      {tConfirm('edit')}
+                    </SmallButton>
+                  </td>
+                )}
+              </tr>
+            ))}
           </Table>
         )}
         {buttons(data?.drvmGrants.pageInfo)}

@@ -48,25 +48,23 @@ export function TenantGrants({ of }: { of: 'folders' | 'outbound' }): ReactNode 
             isSupra ? tConfirm('actions') : null,
           ]}
         >
-          <tbody>
-            {data.tenantGrants.nodes.map((grant) => (
-              <tr key={grant.tenant}>
-                <th scope="row">{grant.tenant}</th>
-                <td style={{ overflowWrap: 'anywhere' }}>{grant[of].join(', ') || '–'}</td>
-                {hasProxy && <td>{grant.proxy ?? '–'}</td>}
-                {isSupra && (
-                  <td>
-                    <SmallButton
-                      aria-label={tConfirm('editThis', { name: grant.tenant })}
-                      onClick={() => setEdited(grant)}
-                    >
-                      {tConfirm('edit')}
-                    </SmallButton>
-                  </td>
-                )}
-              </tr>
-            ))}
-          </tbody>
+          {data.tenantGrants.nodes.map((grant) => (
+            <tr key={grant.tenant}>
+              <th scope="row">{grant.tenant}</th>
+              <td style={{ overflowWrap: 'anywhere' }}>{grant[of].join(', ') || '–'}</td>
+              {hasProxy && <td>{grant.proxy ?? '–'}</td>}
+              {isSupra && (
+                <td>
+                  <SmallButton
+                    aria-label={tConfirm('editThis', { name: grant.tenant })}
+                    onClick={() => setEdited(grant)}
+                  >
+                    {tConfirm('edit')}
+                  </SmallButton>
+                </td>
+              )}
+            </tr>
+          ))}
         </Table>
       )}
       {buttons(data?.tenantGrants.pageInfo)}

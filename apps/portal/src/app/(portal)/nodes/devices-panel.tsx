@@ -68,40 +68,38 @@ export default function DevicesPanel(variables: { node?: string; drvm?: string }
             mayManageDrvms(role) ? tConfirm('actions') : null,
           ]}
         >
-          <tbody>
-            {shown.map((device) => (
-              <tr key={device.id}>
-                <th scope="row">
-                  {device.name}
-                  <Note>{device.key}</Note>
-                </th>
-                <td>
-                  <NodeLink name={device.node} />
-                </td>
-                <td>{device.type}</td>
-                <td className="numeric">{device.sizeBytes ? bytes(device.sizeBytes) : '–'}</td>
-                <td>
-                  {device.drvm && device.drvmId ? (
-                    <DrvmLink name={device.drvm} id={device.drvmId} />
-                  ) : (
-                    t(device.reserved > 0 ? 'outOfService' : 'free')
-                  )}
-                  {!device.present && ` · ${t('missing')}`}
-                </td>
-                {mayManageDrvms(role) && (
-                  <td>
-                    <RowMenu label={tConfirm('actionsOf', { name: `${device.node}/${device.key}` })}>
-                      {actionsOf(device).map((action) => (
-                        <MenuItem key={action} onClick={() => setAsked({ action, device })}>
-                          {t(`${action}.does`)}
-                        </MenuItem>
-                      ))}
-                    </RowMenu>
-                  </td>
+          {shown.map((device) => (
+            <tr key={device.id}>
+              <th scope="row">
+                {device.name}
+                <Note>{device.key}</Note>
+              </th>
+              <td>
+                <NodeLink name={device.node} />
+              </td>
+              <td>{device.type}</td>
+              <td className="numeric">{device.sizeBytes ? bytes(device.sizeBytes) : '–'}</td>
+              <td>
+                {device.drvm && device.drvmId ? (
+                  <DrvmLink name={device.drvm} id={device.drvmId} />
+                ) : (
+                  t(device.reserved > 0 ? 'outOfService' : 'free')
                 )}
-              </tr>
-            ))}
-          </tbody>
+                {!device.present && ` · ${t('missing')}`}
+              </td>
+              {mayManageDrvms(role) && (
+                <td>
+                  <RowMenu label={tConfirm('actionsOf', { name: `${device.node}/${device.key}` })}>
+                    {actionsOf(device).map((action) => (
+                      <MenuItem key={action} onClick={() => setAsked({ action, device })}>
+                        {t(`${action}.does`)}
+                      </MenuItem>
+                    ))}
+                  </RowMenu>
+                </td>
+              )}
+            </tr>
+          ))}
         </Table>
       )}
       {devices.length > PAGE_ROWS && (

@@ -1,5 +1,6 @@
 'use client';
 import { Checkbox, Group, Radio, Stack, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useEffect, useState } from 'react';
@@ -25,7 +26,7 @@ export default function HealthPanel(): ReactNode {
   const translate = useErrorText();
   const { named } = useWords();
   const [asksMove, setAsksMove] = useState(false);
-  const [showsAll, setShowsAll] = useState(false);
+  const [showsAll, setShowsAll] = useInputState(false);
   useEffect(() => void diagnose({}), [diagnose]);
   const findings = Object.entries(STATUSES).flatMap(([status, color]) =>
     (data?.diagnose.findings ?? [])
@@ -54,30 +55,24 @@ export default function HealthPanel(): ReactNode {
             <Text size="sm" role="status">
               {t('summary', { problems: problems.length, all: findings.length })}
             </Text>
-            <Checkbox
-              label={t('showAll')}
-              checked={showsAll}
-              onChange={(event) => setShowsAll(event.currentTarget.checked)}
-            />
+            <Checkbox label={t('showAll')} checked={showsAll} onChange={setShowsAll} />
           </Group>
         )}
         {shown.length > 0 && (
           <Table heads={[t('status'), t('subject'), t('finding'), t('remedy')]}>
-            <tbody>
-              {shown.map(({ check, subject, status, color, detail, remedy, detailText, remedyText }) => (
-                <tr key={`${subject}/${check}/${detail}`}>
-                  <td>
-                    <Tag color={color}>{t(`statuses.${status}`)}</Tag>
-                  </td>
-                  <th scope="row">
-                    {subject === 'cluster' ? t('cluster') : subject}
-                    <Note>{named(`checks.${check}`, check)}</Note>
-                  </th>
-                  <td style={{ overflowWrap: 'anywhere' }}>{translate(detailText ?? detail)}</td>
-                  <td style={{ overflowWrap: 'anywhere' }}>{translate(remedyText ?? remedy ?? '')}</td>
-                </tr>
-              ))}
-            </tbody>
+            {shown.map(({ check, subject, status, color, detail, remedy, detailText, remedyText }) => (
+              <tr key={`${subject}/${check}/${detail}`}>
+                <td>
+                  <Tag color={color}>{t(`statuses.${status}`)}</Tag>
+                </td>
+                <th scope="row">
+                  {subject === 'cluster' ? t('cluster') : subject}
+                  <Note>{named(`checks.${check}`, check)}</Note>
+                </th>
+                <td style={{ overflowWrap: 'anywhere' }}>{translate(detailText ?? detail)}</td>
+                <td style={{ overflowWrap: 'anywhere' }}>{translate(remedyText ?? remedy ?? '')}</td>
+              </tr>
+            ))}
           </Table>
         )}
       </Section>

@@ -1,8 +1,8 @@
 'use client';
 import { Checkbox, List, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
-import { useState } from 'react';
 import { useMutation } from 'urql';
 import { UpgradeNodesMutation, UpgradePlanQuery } from '@/graphql/node-settings';
 import { Awaited } from '@/parts/awaited';
@@ -16,7 +16,7 @@ import { useWords } from '@/parts/use-words';
 export default function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
   const t = useTranslations('nodes.upgrade');
   const { cannotLeave } = useWords();
-  const [allowUnprotected, setAllowUnprotected] = useState(false);
+  const [allowUnprotected, setAllowUnprotected] = useInputState(false);
   const { limit, fields } = useDrainLimit();
   const { data, error } = usePolledQuery({
     query: UpgradePlanQuery,
@@ -65,11 +65,7 @@ export default function UpgradeDialog({ onClose }: { onClose: () => void }): Rea
       ))}
       {fields}
       <Checkbox name="confirmEach" label={t('confirmEach')} />
-      <Checkbox
-        label={t('allowUnprotected')}
-        checked={allowUnprotected}
-        onChange={(event) => setAllowUnprotected(event.currentTarget.checked)}
-      />
+      <Checkbox label={t('allowUnprotected')} checked={allowUnprotected} onChange={setAllowUnprotected} />
     </FormDialog>
   );
 }

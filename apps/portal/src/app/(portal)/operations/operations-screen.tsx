@@ -1,5 +1,5 @@
 'use client';
-import { Group, NativeSelect, Progress, Stack, Text } from '@mantine/core';
+import { Group, NativeSelect, Progress, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { OperationsQuery } from '@/graphql/operations';
 import { Awaited } from '@/parts/awaited';
@@ -8,6 +8,7 @@ import { ErrorText } from '@/parts/error-text';
 import { ListTable } from '@/parts/list-table';
 import { OperationActions } from '@/parts/operation-actions';
 import { ScreenHead } from '@/parts/screen-head';
+import { Detail } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
 import { Trouble } from '@/parts/trouble';
@@ -91,9 +92,9 @@ export function OperationsScreen() {
                     )}
                   </Group>
                   {operation.error && (
-                    <Text size="xs" c="dimmed" maw={420}>
+                    <Detail maw={420}>
                       <ErrorText error={operation.error} />
-                    </Text>
+                    </Detail>
                   )}
                 </td>
                 <td>{operation.requestedBy}</td>

@@ -7,6 +7,7 @@ import { MaintainNodesMutation } from '@/graphql/plans';
 import { Dialog } from '@/parts/dialog';
 import { useDrainLimit } from '@/parts/drain-limit';
 import { DialogButtons } from '@/parts/form';
+import { Note } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 
 const WORKS = ['wait', 'power-cycle', 'none'] as const;
@@ -40,11 +41,7 @@ export default function MaintenanceDialog({
       onClose={onClose}
       size="lg"
       operation={operation}
-      afterwards={
-        <Text size="sm" c="dimmed">
-          {t(work === 'wait' ? 'awaits' : 'goesOn')}
-        </Text>
-      }
+      afterwards={<Note>{t(work === 'wait' ? 'awaits' : 'goesOn')}</Note>}
     >
       <Stack>
         <Text size="sm">{t('what')}</Text>

@@ -1,11 +1,12 @@
 'use client';
-import { Group, List, Paper, Stack, Text, Title } from '@mantine/core';
+import { Group, List, Paper, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { PlanFieldsFragment } from '@/gen/graphql';
 import { useAmounts } from '@/parts/amounts';
 import { Outages } from '@/parts/outages';
 import { Rejected } from '@/parts/rejected';
+import { Detail, Heading, Note } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useWords } from '@/parts/use-words';
 import { useGainWords } from './use-gain-words';
@@ -21,19 +22,19 @@ export function PlanView({ plan, children }: { plan: PlanFieldsFragment; childre
     <Paper className="card" p="md" radius="md" component="section" aria-label={t('plan')}>
       <Stack gap="md">
         <Group justify="space-between">
-          <Title order={2} fz={18}>
+          <Heading>
             {t.has(`kinds.${plan.kind}`) ? t(`kinds.${plan.kind}`) : plan.kind}
             {plan.node && ` · ${plan.node}`}
-          </Title>
+          </Heading>
           <Tag color={plan.steps.length > 0 ? 'blue' : 'gray'}>
             {t('steps', { count: plan.steps.length })}
           </Tag>
         </Group>
         <Text className="sentence">{gain(plan)}</Text>
         {cost.moves > 0 && (
-          <Text size="sm" c="dimmed">
+          <Note>
             {t('cost', { moves: cost.moves, bytes: bytes(cost.bytes), pause: duration(cost.pauseMs) })}
-          </Text>
+          </Note>
         )}
         <Outages of={plan.steps.flatMap(({ outages }) => outages ?? [])} />
         {plan.steps.length > 0 && (
@@ -58,9 +59,7 @@ export function PlanView({ plan, children }: { plan: PlanFieldsFragment; childre
                     </Text>
                   ) : null}
                 </Text>
-                <Text size="xs" c="dimmed">
-                  {inWords(step.reason, step.why?.code)}
-                </Text>
+                <Detail>{inWords(step.reason, step.why?.code)}</Detail>
               </List.Item>
             ))}
           </List>

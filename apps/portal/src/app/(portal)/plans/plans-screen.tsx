@@ -9,7 +9,6 @@ import {
   SegmentedControl,
   Stack,
   Text,
-  Title,
 } from '@mantine/core';
 import { IconArrowBackUp, IconFlask, IconRoute, IconTool } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
@@ -24,6 +23,7 @@ import { ListTable } from '@/parts/list-table';
 import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
 import { ScreenHead } from '@/parts/screen-head';
+import { Heading } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
@@ -184,9 +184,7 @@ export function PlansScreen() {
           ) : null}
         </PlanView>
       )}
-      <Title order={2} fz={18}>
-        {t('recent')}
-      </Title>
+      <Heading>{t('recent')}</Heading>
       {error && data && <Trouble error={error} />}
       {!data ? (
         <Awaited error={error} onRetry={refresh} height={120} />

@@ -1,4 +1,5 @@
 import { NativeSelect, SimpleGrid, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -23,11 +24,11 @@ const OWN = 'own';
 export function ScheduleDialog({ nodes, ...ends }: DialogEnds & { nodes: readonly string[] }) {
   const t = useTranslations('schedules');
   const tPlans = useTranslations('plans');
-  const [kind, setKind] = useState<string>(KINDS[0]);
-  const [node, setNode] = useState(nodes[0] ?? '');
+  const [kind, setKind] = useInputState<string>(KINDS[0]);
+  const [node, setNode] = useInputState(nodes[0] ?? '');
   const [time, setTime] = useState<string>('night');
-  const [cron, setCron] = useState<string>(TIMES.night);
-  const [missed, setMissed] = useState('skip');
+  const [cron, setCron] = useInputState<string>(TIMES.night);
+  const [missed, setMissed] = useInputState('skip');
   const { limit, fields } = useDrainLimit();
   const [, create] = useMutation(CreateScheduleMutation);
   const act = ({ text, raw }: FormValues) => {
@@ -50,16 +51,10 @@ export function ScheduleDialog({ nodes, ...ends }: DialogEnds & { nodes: readonl
           label={t('plan')}
           data={KINDS.map((value) => ({ value, label: tPlans(`kinds.${value}`) }))}
           value={kind}
-          onChange={(event) => setKind(event.currentTarget.value)}
+          onChange={setKind}
         />
         {OF_A_NODE.includes(kind) && (
-          <NativeSelect
-            label={t('node')}
-            name="node"
-            data={[...nodes]}
-            value={node}
-            onChange={(event) => setNode(event.currentTarget.value)}
-          />
+          <NativeSelect label={t('node')} name="node" data={[...nodes]} value={node} onChange={setNode} />
         )}
       </SimpleGrid>
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
@@ -88,14 +83,14 @@ export function ScheduleDialog({ nodes, ...ends }: DialogEnds & { nodes: readonl
           required
           ff="monospace"
           value={cron}
-          onChange={(event) => setCron(event.currentTarget.value)}
+          onChange={setCron}
         />
       )}
       <NativeSelect
         label={t('missed')}
         data={['skip', 'run-once'].map((value) => ({ value, label: t(`missedRules.${value}`) }))}
         value={missed}
-        onChange={(event) => setMissed(event.currentTarget.value)}
+        onChange={setMissed}
       />
       {kind === 'drain' && fields}
     </FormDialog>

@@ -19,6 +19,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyOutcome } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
+import { Detail, Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -54,9 +55,7 @@ export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) 
       {!schedules ? (
         <Awaited error={error} onRetry={refresh} height={80} />
       ) : schedules.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {t('none')}
-        </Text>
+        <Note>{t('none')}</Note>
       ) : (
         <ListTable
           label={t('title')}
@@ -76,9 +75,7 @@ export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) 
                   <Text size="sm" ff="monospace">
                     {cron}
                   </Text>
-                  <Text size="xs" c="dimmed">
-                    {timeZone}
-                  </Text>
+                  <Detail>{timeZone}</Detail>
                 </td>
                 <td className="numeric">
                   {!enabled ? t('stopped') : schedule.nextRuns[0] ? moment(schedule.nextRuns[0]) : t('never')}
@@ -86,14 +83,14 @@ export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) 
                 <td>
                   {lastRunAt ? moment(lastRunAt) : t('never')}
                   {lastOutcome && (
-                    <Text size="xs" c="dimmed">
+                    <Detail>
                       {[
                         t.has(`outcomes.${lastOutcome}`) ? t(`outcomes.${lastOutcome}`) : lastOutcome,
                         translate(schedule.lastDetailText ?? lastDetail),
                       ]
                         .filter(Boolean)
                         .join(': ')}
-                    </Text>
+                    </Detail>
                   )}
                 </td>
                 {mayChange && (

@@ -1,5 +1,6 @@
-import { Button, CloseButton, Fieldset, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core';
+import { Button, CloseButton, Fieldset, Group, NativeSelect, Stack, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
+import { Detail } from '@/parts/small';
 import type { GroupRule } from './kinds';
 
 const ROLES = ['member', 'tenant-admin', 'auditor', 'supra-admin'];
@@ -55,9 +56,7 @@ export function GroupRules({
   return (
     <Fieldset legend={t('groups')}>
       <Stack>
-        <Text size="xs" c="dimmed">
-          {t('groupsHint')}
-        </Text>
+        <Detail>{t('groupsHint')}</Detail>
         {rules.map(row)}
         <Button
           size="xs"

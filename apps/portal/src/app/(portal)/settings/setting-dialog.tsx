@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Text } from '@mantine/core';
+import { Button, Group } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -8,6 +8,7 @@ import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
+import { Detail } from '@/parts/small';
 import type { Setting } from './kinds';
 import { SettingFields } from './setting-fields';
 
@@ -53,9 +54,7 @@ export default function SettingDialog({
   return (
     <Dialog onClose={onClose} title={about}>
       <Form onSubmit={submit}>
-        <Text size="xs" c="dimmed" ff="monospace">
-          {name}
-        </Text>
+        <Detail ff="monospace">{name}</Detail>
         <SettingFields setting={typed} onChange={setTyped} />
         <Refusal error={keeping.error} />
         <Group justify="space-between">

@@ -9,6 +9,7 @@ import { SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
+import { Detail } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -39,44 +40,38 @@ export function SettingsScreen() {
       {[...groups].map(([group, rows]) => (
         <Section key={group} title={t.has(`groups.${group}`) ? t(`groups.${group}`) : group}>
           <Table isFacts>
-            <tbody>
-              {rows.map((row) => (
-                <tr key={row.key}>
-                  <th scope="row" style={{ width: '60%' }}>
-                    <Text size="sm" fw={500}>
-                      {about(row)}
-                    </Text>
-                    <Text size="xs" c="dimmed" ff="monospace" style={{ overflowWrap: 'anywhere' }}>
-                      {row.key}
-                    </Text>
-                  </th>
-                  <td>
-                    <Group justify="space-between">
-                      <div>
-                        <Text size="sm" fw={row.isDefault ? 400 : 600}>
-                          {words(settingOf(row.key, row.value))}
-                        </Text>
-                        {row.isDefault && (
-                          <Text size="xs" c="dimmed">
-                            {t('isDefault')}
-                          </Text>
-                        )}
-                      </div>
-                      {mayChange && (
-                        <Button
-                          size="compact-sm"
-                          variant="light"
-                          onClick={() => setChanged(row)}
-                          aria-label={t('changeThis', { what: about(row) })}
-                        >
-                          {t('change')}
-                        </Button>
-                      )}
-                    </Group>
-                  </td>
-                </tr>
-              ))}
-            </tbody>
+            {rows.map((row) => (
+              <tr key={row.key}>
+                <th scope="row" style={{ width: '60%' }}>
+                  <Text size="sm" fw={500}>
+                    {about(row)}
+                  </Text>
+                  <Detail ff="monospace" style={{ overflowWrap: 'anywhere' }}>
+                    {row.key}
+                  </Detail>
+                </th>
+                <td>
+                  <Group justify="space-between">
+                    <div>
+                      <Text size="sm" fw={row.isDefault ? 400 : 600}>
+                        {words(settingOf(row.key, row.value))}
+                      </Text>
+                      {row.isDefault && <Detail>{t('isDefault')}</Detail>}
+                    </div>
+                    {mayChange && (
+                      <Button
+                        size="compact-sm"
+                        variant="light"
+                        onClick={() => setChanged(row)}
+                        aria-label={t('changeThis', { what: about(row) })}
+                      >
+                        {t('change')}
+                      </Button>
+                    )}
+                  </Group>
+                </td>
+              </tr>
+            ))}
           </Table>
         </Section>
       ))}

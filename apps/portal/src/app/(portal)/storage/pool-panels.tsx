@@ -42,31 +42,27 @@ export function PoolPanels(): ReactNode {
         {pool.largest.length > 0 && (
           <SimpleGrid cols={{ base: 1, lg: 2 }} spacing="xl" style={{ alignItems: 'start' }}>
             <Table heads={[t('largest'), tNode('department'), t('used'), t('allocated')]}>
-              <tbody>
-                {pool.largest.map((user) => (
-                  <tr key={user.id}>
-                    <th scope="row">
-                      {user.kind === 'drvm' ? (
-                        <DrvmLink name={user.name} id={user.id} />
-                      ) : (
-                        t(`kinds.${user.kind}`, { name: user.name })
-                      )}
-                    </th>
-                    <td>{[user.tenant, user.owner].filter(Boolean).join(' · ')}</td>
-                    {figures(user)}
-                  </tr>
-                ))}
-              </tbody>
+              {pool.largest.map((user) => (
+                <tr key={user.id}>
+                  <th scope="row">
+                    {user.kind === 'drvm' ? (
+                      <DrvmLink name={user.name} id={user.id} />
+                    ) : (
+                      t(`kinds.${user.kind}`, { name: user.name })
+                    )}
+                  </th>
+                  <td>{[user.tenant, user.owner].filter(Boolean).join(' · ')}</td>
+                  {figures(user)}
+                </tr>
+              ))}
             </Table>
             <Table heads={[tNode('department'), t('used'), t('allocated')]}>
-              <tbody>
-                {pool.tenants.map((row) => (
-                  <tr key={row.tenant}>
-                    <th scope="row">{row.tenant}</th>
-                    {figures(row)}
-                  </tr>
-                ))}
-              </tbody>
+              {pool.tenants.map((row) => (
+                <tr key={row.tenant}>
+                  <th scope="row">{row.tenant}</th>
+                  {figures(row)}
+                </tr>
+              ))}
             </Table>
           </SimpleGrid>
         )}

@@ -58,30 +58,28 @@ export function QuarantinePanel(): ReactNode {
         <Note>{t('none')}</Note>
       ) : (
         <Table heads={['DRVM', t('node'), t('reason'), t('since'), tConfirm('actions')]}>
-          <tbody>
-            {data.quarantine.map((copy) => (
-              <tr key={`${copy.drvmId}/${copy.node}`}>
-                <th scope="row">
-                  {nameOf(copy)}
-                  <Note>{copy.tenant}</Note>
-                </th>
-                <td>
-                  {copy.node}
-                  <Note>{t('role', { role: copy.role })}</Note>
-                </td>
-                <td>{t(`reasons.${copy.reason}`)}</td>
-                <td>{moment(copy.since)}</td>
-                <td>
-                  <RowMenu label={tConfirm('actionsOf', { name: `${nameOf(copy)} (${copy.node})` })}>
-                    <MenuItem onClick={() => setAsked({ action: 'adopt', copy })}>{t('adopt')}</MenuItem>
-                    <MenuItem isDanger onClick={() => setAsked({ action: 'purge', copy })}>
-                      {t('purge')}
-                    </MenuItem>
-                  </RowMenu>
-                </td>
-              </tr>
-            ))}
-          </tbody>
+          {data.quarantine.map((copy) => (
+            <tr key={`${copy.drvmId}/${copy.node}`}>
+              <th scope="row">
+                {nameOf(copy)}
+                <Note>{copy.tenant}</Note>
+              </th>
+              <td>
+                {copy.node}
+                <Note>{t('role', { role: copy.role })}</Note>
+              </td>
+              <td>{t(`reasons.${copy.reason}`)}</td>
+              <td>{moment(copy.since)}</td>
+              <td>
+                <RowMenu label={tConfirm('actionsOf', { name: `${nameOf(copy)} (${copy.node})` })}>
+                  <MenuItem onClick={() => setAsked({ action: 'adopt', copy })}>{t('adopt')}</MenuItem>
+                  <MenuItem isDanger onClick={() => setAsked({ action: 'purge', copy })}>
+                    {t('purge')}
+                  </MenuItem>
+                </RowMenu>
+              </td>
+            </tr>
+          ))}
         </Table>
       )}
       {asked?.action === 'adopt' && (

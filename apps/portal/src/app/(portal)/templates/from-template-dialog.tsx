@@ -1,5 +1,6 @@
 'use client';
 import { NativeSelect, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -30,8 +31,8 @@ export default function FromTemplateDialog({
     ({ name }) => name,
   );
   const [name, setName] = useState('');
-  const [owner, setOwner] = useState('');
-  const [chosenTenant, setTenant] = useState<string>();
+  const [owner, setOwner] = useInputState('');
+  const [chosenTenant, setTenant] = useInputState<string>();
   const tenant = fixedTenant ?? chosenTenant ?? departments?.[0];
   const [{ error, fetching }, create] = useMutation(UseTemplateMutation);
   const submit = async () => {
@@ -49,19 +50,14 @@ export default function FromTemplateDialog({
       <Form onSubmit={submit}>
         <NameInput value={name} onChange={setName} />
         {!fixedTenant && (
-          <NativeSelect
-            label={tNew('department')}
-            data={departments}
-            value={tenant}
-            onChange={(event) => setTenant(event.currentTarget.value)}
-          />
+          <NativeSelect label={tNew('department')} data={departments} value={tenant} onChange={setTenant} />
         )}
         <TextInput
           name="owner"
           label={tNew('owner')}
           description={tNew('ownerHint')}
           value={owner}
-          onChange={(event) => setOwner(event.currentTarget.value)}
+          onChange={setOwner}
         />
         <FormEnd error={error} does={tNew('create')} isSending={fetching} onClose={onClose} />
       </Form>

@@ -1,5 +1,6 @@
 'use client';
 import { Button, Group, NativeSelect, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -32,7 +33,7 @@ export default function ImportDrvmsDialog({
   const viewer = useViewer();
   const known = usePolledQuery({ query: TemplatesQuery });
   const templates = known.data?.templates;
-  const [chosen, setChosen] = useState(templateId);
+  const [chosen, setChosen] = useInputState(templateId);
   const [file, setFile] = useState<TableFile | null>(null);
   const template = chosen ?? templates?.[0]?.id;
   const [imported, run] = useMutation(ImportDrvmsMutation);
@@ -61,7 +62,7 @@ export default function ImportDrvmsDialog({
                 label: `${name} (${tenant ?? tTemplates('allDepartments')})`,
               }))}
               value={template}
-              onChange={(event) => setChosen(event.currentTarget.value)}
+              onChange={setChosen}
             />
             <TableDrop file={file} hint={t('drvms.hint')} onFile={setFile} />
           </>

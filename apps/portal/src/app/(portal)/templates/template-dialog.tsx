@@ -1,5 +1,6 @@
 'use client';
-import { Checkbox, Group, NativeSelect, SimpleGrid, Text, TextInput } from '@mantine/core';
+import { Checkbox, Group, NativeSelect, SimpleGrid, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -12,6 +13,7 @@ import { Form, FormEnd } from '@/parts/form';
 import GuestFields, { type GuestValues } from '@/parts/guest-fields';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { Detail } from '@/parts/small';
 import { useDefaultDvos, useDvosKinds } from '@/parts/use-dvos-kinds';
 import { editsOf } from '@/parts/use-edits';
 import { useMoment } from '@/parts/use-moment';
@@ -52,8 +54,8 @@ export default function TemplateDialog({
     usePolledQuery({ query: QuotasQuery, pause: !asksDepartment }).data?.tenants.nodes ?? [];
   const body: TemplateBody = template ? JSON.parse(template.body) : {};
   const [name, setName] = useState('');
-  const [tenant, setTenant] = useState(department);
-  const [description, setDescription] = useState(template?.description ?? '');
+  const [tenant, setTenant] = useInputState(department);
+  const [description, setDescription] = useInputState(template?.description ?? '');
   const [draft, setDraft] = useState(draftOf(template ? body : PROPOSED));
   const [created, create] = useMutation(CreateTemplateMutation);
   const [changed, change] = useMutation(ChangeTemplateMutation);
@@ -110,17 +112,12 @@ export default function TemplateDialog({
                 label={tNew('department')}
                 data={[{ value: '', label: t('allDepartments') }, ...departments.map((each) => each.name)]}
                 value={tenant}
-                onChange={(event) => setTenant(event.currentTarget.value)}
+                onChange={setTenant}
               />
             )}
           </SimpleGrid>
         )}
-        <TextInput
-          label={t('description')}
-          maxLength={500}
-          value={description}
-          onChange={(event) => setDescription(event.currentTarget.value)}
-        />
+        <TextInput label={t('description')} maxLength={500} value={description} onChange={setDescription} />
         <SimpleGrid cols={{ base: 1, sm: 3 }} verticalSpacing="sm">
           <QuantityInput kind="cpu" label={tNew('cpu')} min={0.05} required={!template} {...amount('cpu')} />
           <QuantityInput
@@ -206,11 +203,7 @@ export default function TemplateDialog({
             />
           )}
         </SimpleGrid>
-        {draft.idleAction && draft.leaseDays === '' && !endsAt && (
-          <Text size="xs" c="dimmed">
-            {t('idleNeedsEnd')}
-          </Text>
-        )}
+        {draft.idleAction && draft.leaseDays === '' && !endsAt && <Detail>{t('idleNeedsEnd')}</Detail>}
         {hasLogins && (
           <Checkbox.Group
             label={t('applications')}
@@ -231,9 +224,9 @@ export default function TemplateDialog({
           onChange={(event) => edit({ onDemand: event.currentTarget.checked })}
         />
         {template && (
-          <Text size="xs" c="dimmed">
+          <Detail>
             {t('editWhat')} {others.length > 0 && t('others', { settings: others.join('; ') })}
-          </Text>
+          </Detail>
         )}
         <FormEnd
           error={created.error ?? changed.error}

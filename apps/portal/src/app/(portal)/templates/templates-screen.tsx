@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack, Text } from '@mantine/core';
+import { Button, Group, Stack } from '@mantine/core';
 import { IconFileImport, IconPencil, IconPlus, IconTrash } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
@@ -14,6 +14,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
+import { Detail } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
@@ -79,9 +80,9 @@ export function TemplatesScreen() {
               <tr key={template.id}>
                 <th scope="row">
                   {template.name}
-                  <Text size="xs" c="dimmed" fw={400} maw={280} style={{ overflowWrap: 'anywhere' }}>
+                  <Detail fw={400} maw={280} style={{ overflowWrap: 'anywhere' }}>
                     {template.description}
-                  </Text>
+                  </Detail>
                 </th>
                 <td>{template.tenant ?? t('allDepartments')}</td>
                 <td>
@@ -95,12 +96,12 @@ export function TemplatesScreen() {
                       ? t('days', { count: lease.forSeconds / 86_400 })
                       : t('noLease')}
                   {lease?.idleAction && lease.idleAfterSeconds && (
-                    <Text size="xs" c="dimmed">
+                    <Detail>
                       {t('idle', {
                         action: t(`idleActions.${lease.idleAction}`),
                         after: duration(lease.idleAfterSeconds * 1000),
                       })}
-                    </Text>
+                    </Detail>
                   )}
                 </td>
                 {mayManage && (

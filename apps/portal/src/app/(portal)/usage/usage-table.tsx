@@ -1,10 +1,11 @@
 'use client';
-import { Anchor, Text } from '@mantine/core';
+import { Anchor } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { UsageOfQuery } from '@/gen/graphql';
 import { share, useAmounts } from '@/parts/amounts';
 import { ListTable } from '@/parts/list-table';
+import { Detail } from '@/parts/small';
 import { useEnergyWords } from '@/parts/use-energy-words';
 import type { BY } from './usage-choice';
 
@@ -34,9 +35,9 @@ export function UsageTable({
   const held = (all: number, used: number): ReactNode => (
     <td className="figure">
       {number(all)}
-      <Text size="xs" c="dimmed">
+      <Detail>
         {t('used', { used: number(used), share: format.number(share(used, all), { style: 'percent' }) })}
-      </Text>
+      </Detail>
     </td>
   );
   const cells = (sums: Usage['total']): ReactNode => (
@@ -56,9 +57,7 @@ export function UsageTable({
           <td className="figure">{number(sums.diskGiBHours)}</td>
           <td className="figure">
             {bytes(sums.readBytes)} / {bytes(sums.writtenBytes)}
-            <Text size="xs" c="dimmed">
-              {t('operations', { count: sums.ioOperations })}
-            </Text>
+            <Detail>{t('operations', { count: sums.ioOperations })}</Detail>
           </td>
           <td className="figure">
             {bytes(sums.receivedBytes)} / {bytes(sums.sentBytes)}

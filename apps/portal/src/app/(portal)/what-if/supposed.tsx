@@ -1,5 +1,5 @@
 'use client';
-import { Alert, Button, Group, List, Paper, SegmentedControl, Stack, Text, Title } from '@mantine/core';
+import { Alert, Button, Group, List, Paper, SegmentedControl, Stack, Text } from '@mantine/core';
 import { IconAlertTriangle, IconCircleCheck, IconRoute, IconServer2 } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -8,6 +8,7 @@ import { METRICS, type Metric, useAmounts } from '@/parts/amounts';
 import Link from '@/parts/link';
 import { Meter } from '@/parts/meter';
 import { ScrollBox } from '@/parts/scroll-box';
+import { Heading } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
 import { useWords } from '@/parts/use-words';
@@ -78,24 +79,20 @@ export function Supposed({ asked, found }: { asked: WhatIfInput; found: WhatIfQu
         )}
         <ScrollBox label={t('result')}>
           <Table heads={[t('measure'), t('now'), t('then')]}>
-            <tbody>
-              {rows.map(([name, words]) => {
-                const [now, then] = [words(before), words(after)];
-                return (
-                  <tr key={name}>
-                    <th scope="row">{name}</th>
-                    <td className="numeric">{now}</td>
-                    <td className="numeric">{now === then ? then : <b>{then}</b>}</td>
-                  </tr>
-                );
-              })}
-            </tbody>
+            {rows.map(([name, words]) => {
+              const [now, then] = [words(before), words(after)];
+              return (
+                <tr key={name}>
+                  <th scope="row">{name}</th>
+                  <td className="numeric">{now}</td>
+                  <td className="numeric">{now === then ? then : <b>{then}</b>}</td>
+                </tr>
+              );
+            })}
           </Table>
         </ScrollBox>
         <Group justify="space-between">
-          <Title order={2} fz={18}>
-            {t('map')}
-          </Title>
+          <Heading>{t('map')}</Heading>
           <SegmentedControl
             aria-label={tCluster('metric')}
             size="xs"
@@ -106,40 +103,38 @@ export function Supposed({ asked, found }: { asked: WhatIfInput; found: WhatIfQu
         </Group>
         <ScrollBox label={t('map')}>
           <Table isLoose heads={[tCluster('node'), t('now'), t('then'), 'DRVM']}>
-            <tbody>
-              {[...after.nodes, ...gone].map((node) => {
-                const was = before.nodes.find(({ name }) => name === node.name);
-                const isGone = gone.includes(node);
-                const meter = (each: typeof node | undefined) =>
-                  each?.state === 'up' && (
-                    <Meter
-                      metric={metric}
-                      label={tCluster('usedAllocatedTotal')}
-                      capacity={each.capacity[metric]}
-                      allocated={each.allocated[metric]}
-                      used={each.used[metric]}
-                    />
-                  );
-                return (
-                  <tr key={node.name} className={isGone || node.state !== 'up' ? 'hatched' : undefined}>
-                    <th scope="row">
-                      {node.name} {node.isNew && <Tag color="teal">{t('new')}</Tag>}
-                      {isGone && <Tag color="gray">{t('gone')}</Tag>}
-                    </th>
-                    <td style={{ minWidth: 180 }}>{meter(was)}</td>
-                    <td style={{ minWidth: 180 }}>{!isGone && meter(node)}</td>
-                    <td>
-                      {!isGone &&
-                        node.slices.map(({ drvm: name, allocated }) => (
-                          <Text key={name} size="sm" className="numeric">
-                            {name} · {amount(metric, allocated[metric])}
-                          </Text>
-                        ))}
-                    </td>
-                  </tr>
+            {[...after.nodes, ...gone].map((node) => {
+              const was = before.nodes.find(({ name }) => name === node.name);
+              const isGone = gone.includes(node);
+              const meter = (each: typeof node | undefined) =>
+                each?.state === 'up' && (
+                  <Meter
+                    metric={metric}
+                    label={tCluster('usedAllocatedTotal')}
+                    capacity={each.capacity[metric]}
+                    allocated={each.allocated[metric]}
+                    used={each.used[metric]}
+                  />
                 );
-              })}
-            </tbody>
+              return (
+                <tr key={node.name} className={isGone || node.state !== 'up' ? 'hatched' : undefined}>
+                  <th scope="row">
+                    {node.name} {node.isNew && <Tag color="teal">{t('new')}</Tag>}
+                    {isGone && <Tag color="gray">{t('gone')}</Tag>}
+                  </th>
+                  <td style={{ minWidth: 180 }}>{meter(was)}</td>
+                  <td style={{ minWidth: 180 }}>{!isGone && meter(node)}</td>
+                  <td>
+                    {!isGone &&
+                      node.slices.map(({ drvm: name, allocated }) => (
+                        <Text key={name} size="sm" className="numeric">
+                          {name} · {amount(metric, allocated[metric])}
+                        </Text>
+                      ))}
+                  </td>
+                </tr>
+              );
+            })}
           </Table>
         </ScrollBox>
         {steps.length > 0 && (
@@ -168,9 +163,7 @@ export function Supposed({ asked, found }: { asked: WhatIfInput; found: WhatIfQu
         )}
         {(plans.length > 0 || drvm || (asked.addNodes ?? []).length > 0) && (
           <div>
-            <Title order={2} fz={18}>
-              {t('make')}
-            </Title>
+            <Heading>{t('make')}</Heading>
             <Text size="sm" c="dimmed" mb="xs">
               {t('makeHint')}
             </Text>

@@ -10,6 +10,7 @@ import {
   Skeleton,
   Stack,
 } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { IconFlask } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { type FormEvent, useState } from 'react';
@@ -30,10 +31,10 @@ export default function WhatIfForm() {
   const client = useClient();
   const [{ data }] = useQuery({ query: PresentQuery });
   const [nodesMore, setNodesMore] = useState<Quantity>(0);
-  const [like, setLike] = useState('');
+  const [like, setLike] = useInputState('');
   const [removeNodes, setRemoveNodes] = useState<string[]>([]);
   const [drvmsMore, setDrvmsMore] = useState<Quantity>(0);
-  const [tenant, setTenant] = useState('');
+  const [tenant, setTenant] = useInputState('');
   const [cpu, setCpu] = useState<Quantity>(0.5);
   const [memoryMiB, setMemory] = useState<Quantity>(512);
   const [removeDrvms, setRemoveDrvms] = useState<string[]>([]);
@@ -86,12 +87,7 @@ export default function WhatIfForm() {
                 value={nodesMore}
                 onChange={setNodesMore}
               />
-              <NativeSelect
-                label={t('like')}
-                data={nodes}
-                value={like}
-                onChange={(change) => setLike(change.currentTarget.value)}
-              />
+              <NativeSelect label={t('like')} data={nodes} value={like} onChange={setLike} />
             </Group>
             <MultiSelect
               label={t('removeNodes')}
@@ -110,12 +106,7 @@ export default function WhatIfForm() {
                 value={drvmsMore}
                 onChange={setDrvmsMore}
               />
-              <NativeSelect
-                label={t('department')}
-                data={tenants}
-                value={tenant}
-                onChange={(change) => setTenant(change.currentTarget.value)}
-              />
+              <NativeSelect label={t('department')} data={tenants} value={tenant} onChange={setTenant} />
             </Group>
             <MultiSelect
               label={t('removeDrvms')}

@@ -15,6 +15,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyOutcome } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
+import { Detail, Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useMetricWords } from '../use-metric-words';
 
@@ -55,9 +56,7 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
       {!rules ? (
         <Awaited error={error} onRetry={refresh} height={240} />
       ) : rules.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {t('none')}
-        </Text>
+        <Note>{t('none')}</Note>
       ) : (
         <ListTable
           label={t('rules')}
@@ -68,9 +67,7 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
             <tr key={rule.id}>
               <th scope="row">
                 {rule.name}
-                <Text size="xs" c="dimmed">
-                  {[rule.tenant, rule.subject].filter(Boolean).join(' · ')}
-                </Text>
+                <Detail>{[rule.tenant, rule.subject].filter(Boolean).join(' · ')}</Detail>
               </th>
               <td>
                 <Text size="sm" className="sentence" td={rule.enabled ? undefined : 'line-through'}>
@@ -79,11 +76,11 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
                     value: format.number(rule.threshold),
                   })}
                 </Text>
-                <Text size="xs" c="dimmed">
+                <Detail>
                   {rule.enabled
                     ? rule.forSeconds > 0 && t('for', { time: duration(rule.forSeconds * 1000) })
                     : t('isOff')}
-                </Text>
+                </Detail>
               </td>
               <td>
                 {tAlerts.has(`severities.${rule.severity}`)

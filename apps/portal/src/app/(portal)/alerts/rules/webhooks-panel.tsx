@@ -18,6 +18,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure, notifyOutcome } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
+import { Detail, Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import type { Webhook } from './rules-panel';
 
@@ -61,9 +62,7 @@ export function WebhooksPanel({
     <>
       <ListHead title={t('title')} create={t('create')} onCreate={mayChange && (() => setMaking(true))} />
       {webhooks.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {t('none')}
-        </Text>
+        <Note>{t('none')}</Note>
       ) : (
         <ListTable
           label={t('title')}
@@ -76,9 +75,7 @@ export function WebhooksPanel({
                 <Text size="sm" fw={600} style={{ overflowWrap: 'anywhere' }}>
                   {webhook.url}
                 </Text>
-                <Text size="xs" c="dimmed">
-                  {[webhook.description, webhook.tenant].filter(Boolean).join(' · ')}
-                </Text>
+                <Detail>{[webhook.description, webhook.tenant].filter(Boolean).join(' · ')}</Detail>
               </th>
               <td>
                 <Text size="sm" ff="monospace">
@@ -88,9 +85,7 @@ export function WebhooksPanel({
               <td>
                 {stateOf(webhook)}
                 {webhook.enabled && webhook.lastError && (
-                  <Text size="xs" c="dimmed">
-                    {translate(webhook.lastErrorText ?? webhook.lastError)}
-                  </Text>
+                  <Detail>{translate(webhook.lastErrorText ?? webhook.lastError)}</Detail>
                 )}
               </td>
               <td className="numeric">

@@ -1,4 +1,5 @@
 import { Button, Checkbox, Group, NativeSelect, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -9,7 +10,7 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { NameInput } from '@/parts/name-input';
 import { Refusal } from '@/parts/refusal';
 import { saveCsv } from '@/parts/save-csv';
-import { SmallButton } from '@/parts/small';
+import { Detail, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
 import { toCsv } from '@/parts/to-csv';
@@ -46,7 +47,7 @@ export function NewAssignmentDialog({
   const t = useTranslations('courses.assignments');
   const [name, setName] = useState('');
   const [typedPath, setPath] = useState<string>();
-  const [hasFiles, setHasFiles] = useState(true);
+  const [hasFiles, setHasFiles] = useInputState(true);
   const [{ error, fetching }, create] = useMutation(CreateAssignmentMutation);
   const path = typedPath ?? `/home/${name}`;
   const submit = async (form: HTMLFormElement) => {
@@ -61,11 +62,7 @@ export function NewAssignmentDialog({
         <NameInput value={name} onChange={setName} />
         <FolderField value={path} onChange={setPath} />
         <DeadlineField label={t('due')} />
-        <Checkbox
-          label={t('withFiles')}
-          checked={hasFiles}
-          onChange={(event) => setHasFiles(event.currentTarget.checked)}
-        />
+        <Checkbox label={t('withFiles')} checked={hasFiles} onChange={setHasFiles} />
         <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
       </Form>
     </Dialog>
@@ -87,7 +84,7 @@ export function SubmissionsDialog({
   const t = useTranslations('courses.assignments');
   const format = useFormatter();
   const { data, error, refresh } = usePolledQuery({ query: SubmissionsQuery, variables }, REFRESH_MS);
-  const [user, setUser] = useState('');
+  const [user, setUser] = useInputState('');
   const [extended, extend] = useMutation(ExtendAssignmentMutation);
   const tFeedback = useTranslations('courses.feedback');
   const [marked, setMarked] = useState<Gql.SubmissionsQuery['submissions'][number]>();
@@ -154,7 +151,7 @@ export function SubmissionsDialog({
                 ...submissions.flatMap(({ users }) => users),
               ]}
               value={user}
-              onChange={(event) => setUser(event.currentTarget.value)}
+              onChange={setUser}
               required
             />
             <DeadlineField label={t('newDue')} />
@@ -166,38 +163,31 @@ export function SubmissionsDialog({
         {user === EVERYBODY && submissions.some(isMarked) && <Text size="sm">{t('keepsMarked')}</Text>}
         <Refusal error={extended.error ?? error} />
         <Table heads={[t('who'), t('due'), t('copy'), tFeedback('column')]}>
-          <tbody>
-            {submissions.map(({ folder, users, names, dueAt, isPending, copy, feedback }, at) => (
-              <tr key={folder}>
-                <th scope="row" style={{ overflowWrap: 'anywhere' }}>
-                  {names.join(', ') || folder}
-                  {names.join() !== users.join() && (
-                    <Text size="xs" c="dimmed">
-                      {users.join(', ')}
-                    </Text>
-                  )}
-                </th>
-                <td>{format.dateTime(new Date(dueAt), { dateStyle: 'short', timeStyle: 'short' })}</td>
-                <td>
-                  {isPending && <Tag color="blue">{t('pending')}</Tag>} {copy && <Collection {...copy} />}
-                </td>
-                <td>
-                  <Text size="sm" lineClamp={2} maw={220} style={{ overflowWrap: 'anywhere' }}>
-                    {feedback &&
-                      (feedback.comment || [...feedback.files, ...feedback.attachments].join(', '))}
-                  </Text>
-                  {mayGiveFeedback && users.length > 0 && (
-                    <SmallButton
-                      aria-label={`${tFeedback(feedback ? 'change' : 'does')}: ${users.join(', ')}`}
-                      onClick={() => setMarked(submissions[at])}
-                    >
-                      {tFeedback(feedback ? 'change' : 'does')}
-                    </SmallButton>
-                  )}
-                </td>
-              </tr>
-            ))}
-          </tbody>
+          {submissions.map(({ folder, users, names, dueAt, isPending, copy, feedback }, at) => (
+            <tr key={folder}>
+              <th scope="row" style={{ overflowWrap: 'anywhere' }}>
+                {names.join(', ') || folder}
+                {names.join() !== users.join() && <Detail>{users.join(', ')}</Detail>}
+              </th>
+              <td>{format.dateTime(new Date(dueAt), { dateStyle: 'short', timeStyle: 'short' })}</td>
+              <td>
+                {isPending && <Tag color="blue">{t('pending')}</Tag>} {copy && <Collection {...copy} />}
+              </td>
+              <td>
+                <Text size="sm" lineClamp={2} maw={220} style={{ overflowWrap: 'anywhere' }}>
+                  {feedback && (feedback.comment || [...feedback.files, ...feedback.attachments].join(', '))}
+                </Text>
+                {mayGiveFeedback && users.length > 0 && (
+                  <SmallButton
+                    aria-label={`${tFeedback(feedback ? 'change' : 'does')}: ${users.join(', ')}`}
+                    onClick={() => setMarked(submissions[at])}
+                  >
+                    {tFeedback(feedback ? 'change' : 'does')}
+                  </SmallButton>
+                )}
+              </td>
+            </tr>
+          ))}
         </Table>
         <Button variant="default" ml="auto" disabled={submissions.length === 0} onClick={exportList}>
           {tFeedback('export')}

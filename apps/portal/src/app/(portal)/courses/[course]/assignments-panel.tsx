@@ -1,10 +1,11 @@
-import { Anchor, Button, Group, Text } from '@mantine/core';
+import { Anchor, Button, Group } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { CourseFieldsFragment as Course } from '@/gen/graphql';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Section } from '@/parts/section';
+import { Note } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { AssignmentsQuery, DeleteAssignmentMutation } from '../../../../graphql/teaching';
@@ -53,55 +54,51 @@ export default function AssignmentsPanel({
       }
     >
       {!data?.assignments.length ? (
-        <Text size="sm" c="dimmed">
-          {t('what')}
-        </Text>
+        <Note>{t('what')}</Note>
       ) : (
         <Table heads={[t('name'), t('due'), t('copies'), t('actions')]}>
-          <tbody>
-            {data.assignments.map(({ id, name, dueAt, copies, changed }) => (
-              <tr key={id}>
-                <th scope="row">
-                  <Anchor
-                    inherit
-                    component="button"
-                    type="button"
-                    onClick={() => setAsked({ about: 'show', name })}
-                  >
-                    {name}
-                  </Anchor>
-                </th>
-                <td>{format.dateTime(new Date(dueAt), { dateStyle: 'long', timeStyle: 'short' })}</td>
-                <td>{copies === 0 ? t('pending') : t('counts', { copies, changed })}</td>
-                <td>
-                  <Group gap="xs">
-                    {copies > 0 && (
-                      <Button
-                        size="compact-xs"
-                        variant="light"
-                        component="a"
-                        href={urlOf(course, `assignments/${id}/archive`, {})}
-                        download
-                      >
-                        {t('download')}
-                      </Button>
-                    )}
-                    {mayTeach && (
-                      <Button
-                        size="compact-xs"
-                        variant="subtle"
-                        color="red"
-                        aria-label={t('deleteThis', { name })}
-                        onClick={() => setAsked({ about: 'delete', name })}
-                      >
-                        {t('delete')}
-                      </Button>
-                    )}
-                  </Group>
-                </td>
-              </tr>
-            ))}
-          </tbody>
+          {data.assignments.map(({ id, name, dueAt, copies, changed }) => (
+            <tr key={id}>
+              <th scope="row">
+                <Anchor
+                  inherit
+                  component="button"
+                  type="button"
+                  onClick={() => setAsked({ about: 'show', name })}
+                >
+                  {name}
+                </Anchor>
+              </th>
+              <td>{format.dateTime(new Date(dueAt), { dateStyle: 'long', timeStyle: 'short' })}</td>
+              <td>{copies === 0 ? t('pending') : t('counts', { copies, changed })}</td>
+              <td>
+                <Group gap="xs">
+                  {copies > 0 && (
+                    <Button
+                      size="compact-xs"
+                      variant="light"
+                      component="a"
+                      href={urlOf(course, `assignments/${id}/archive`, {})}
+                      download
+                    >
+                      {t('download')}
+                    </Button>
+                  )}
+                  {mayTeach && (
+                    <Button
+                      size="compact-xs"
+                      variant="subtle"
+                      color="red"
+                      aria-label={t('deleteThis', { name })}
+                      onClick={() => setAsked({ about: 'delete', name })}
+                    >
+                      {t('delete')}
+                    </Button>
+                  )}
+                </Group>
+              </td>
+            </tr>
+          ))}
         </Table>
       )}
       {asked?.about === 'new' && (

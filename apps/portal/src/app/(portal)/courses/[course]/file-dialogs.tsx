@@ -1,4 +1,5 @@
 import { Button, Checkbox, Group, Stack, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import type { CombinedError } from 'urql';
@@ -51,7 +52,7 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
   const { bytes } = useAmounts();
   const [chosen, setChosen] = useState<Chosen[]>([]);
   const [path, setPath] = useState(into);
-  const [replace, setReplace] = useState(false);
+  const [replace, setReplace] = useInputState(false);
   const [isSending, setSending] = useState(false);
   const [error, setError] = useState<CombinedError>();
   const files = chosen.filter(({ file }) => file !== null);
@@ -112,7 +113,7 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
           label={t('replace')}
           description={t('replaceHint')}
           checked={replace}
-          onChange={(event) => setReplace(event.currentTarget.checked)}
+          onChange={setReplace}
         />
         <Refusal error={error} />
         <DialogButtons

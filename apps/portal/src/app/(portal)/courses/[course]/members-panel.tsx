@@ -8,6 +8,7 @@ import { DrvmLink } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
 import { ListControls, Selectable } from '@/parts/lists/list-controls';
 import { type Filter, useList } from '@/parts/lists/use-list';
+import { Detail } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Tag } from '@/parts/tag';
 import { useDrvmActions } from '../../drvms/use-drvm-actions';
@@ -192,12 +193,12 @@ export function Collection({
       <Tag color={COLORS[outcome] ?? 'gray'}>
         {outcome === 'collected' ? t('handOuts.files', { count: files }) : t(`collection.${outcome}`)}
       </Tag>
-      <Text size="xs" c="dimmed" maw={260} style={{ overflowWrap: 'anywhere' }}>
+      <Detail maw={260} style={{ overflowWrap: 'anywhere' }}>
         {path} · {format.dateTime(new Date(at), { dateStyle: 'short', timeStyle: 'short' })}
         {!!changed && ` · ${t('collection.changed', { count: changed })}`}
         {!!leftOut?.length && ` · ${t('collection.leftOut', { names: leftOut.join(', ') })}`}
         {(outcome === 'partial' || outcome === 'failed') && ` · ${translate(detailText ?? detail)}`}
-      </Text>
+      </Detail>
     </>
   );
 }

@@ -1,4 +1,5 @@
 import { Button, Checkbox, Group, Radio, Stack, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useLocale, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -111,7 +112,7 @@ export function InviteDialog({ course, users, onClose }: Props & { users?: strin
   const t = useTranslations('courses.invite');
   const language = useLocale();
   const [way, setWay] = useState('links');
-  const [all, setAll] = useState(false);
+  const [all, setAll] = useInputState(false);
   const [{ data, error, fetching }, invite] = useMutation(InviteCourseMutation);
   return (
     <Dialog title={t('does')} onClose={onClose} closeOnClickOutside={false}>
@@ -124,13 +125,7 @@ export function InviteDialog({ course, users, onClose }: Props & { users?: strin
           }
         >
           <Text size="sm">{users ? t('selected', { count: users.length }) : t('what')}</Text>
-          {!users && (
-            <Checkbox
-              label={t('all')}
-              checked={all}
-              onChange={(event) => setAll(event.currentTarget.checked)}
-            />
-          )}
+          {!users && <Checkbox label={t('all')} checked={all} onChange={setAll} />}
           <InviteField value={way} onChange={setWay} options={['links', 'mail']} />
           <FormEnd error={error} does={t('does')} isSending={fetching} onClose={onClose} />
         </Form>

@@ -6,6 +6,7 @@ import { CourseDetailQuery } from '@/gen/graphql';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { Section } from '@/parts/section';
+import { Note } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useViewer } from '@/session/session';
 import { SetCourseStaffMutation } from '../../../../graphql/teaching';
@@ -43,9 +44,7 @@ export default function StaffPanel({
         )
       }
     >
-      <Text size="sm" c="dimmed">
-        {t('what')}
-      </Text>
+      <Note>{t('what')}</Note>
       {staff.map(({ user, displayName, role }) => (
         <Group key={user} gap="xs" mt="xs">
           <Text size="sm">{displayName ? `${displayName} (${user})` : user}</Text>

@@ -1,4 +1,5 @@
 import { Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -21,7 +22,7 @@ interface Props {
 export function ExtendDialog({ course, onClose }: Props) {
   const t = useTranslations('courses');
   const format = useFormatter();
-  const [lastDay, setLastDay] = useState('');
+  const [lastDay, setLastDay] = useInputState('');
   const [, extend] = useMutation(ExtendCourseMutation);
   const earliest = dayOf((course.state === 'active' && course.endsAt) || new Date().toISOString());
   return (
@@ -41,7 +42,7 @@ export function ExtendDialog({ course, onClose }: Props) {
         min={earliest}
         max="9999-12-30"
         value={lastDay}
-        onChange={(event) => setLastDay(event.currentTarget.value)}
+        onChange={setLastDay}
         required
         data-autofocus
       />

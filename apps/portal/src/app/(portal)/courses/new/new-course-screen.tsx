@@ -11,8 +11,8 @@ import {
   Stack,
   Text,
   TextInput,
-  Title,
 } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import dynamic from 'next/dynamic';
 import { useLocale, useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -28,6 +28,7 @@ import Link from '@/parts/link';
 import { PageForm } from '@/parts/page-form';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
+import { Heading, Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { softwareOf } from '../../software/software-input';
@@ -64,11 +65,11 @@ export function NewCourseScreen() {
     ({ name }) => name,
   );
   const known = usePolledQuery({ query: TemplatesQuery });
-  const [typedName, setName] = useState<string>();
-  const [chosenTenant, setTenant] = useState<string>();
-  const [chosenTemplate, setTemplate] = useState<string>();
-  const [lastDay, setLastDay] = useState('');
-  const [perTeam, setPerTeam] = useState(false);
+  const [typedName, setName] = useInputState<string>();
+  const [chosenTenant, setTenant] = useInputState<string>();
+  const [chosenTemplate, setTemplate] = useInputState<string>();
+  const [lastDay, setLastDay] = useInputState('');
+  const [perTeam, setPerTeam] = useInputState(false);
   const [invite, setInvite] = useState('links');
   const [file, setFile] = useState<RosterFile | null>(null);
   const [isAddingTemplate, setAddingTemplate] = useState(false);
@@ -128,7 +129,7 @@ export function NewCourseScreen() {
         description={tNew('nameHint')}
         maxLength={MAX_NAME_LENGTH}
         value={name}
-        onChange={(event) => setName(event.currentTarget.value)}
+        onChange={setName}
         error={
           name !== '' &&
           !NAME.test(name) &&
@@ -137,12 +138,7 @@ export function NewCourseScreen() {
         required
       />
       {!viewer.tenant && (
-        <NativeSelect
-          label={tNew('department')}
-          data={departments}
-          value={tenant}
-          onChange={(event) => setTenant(event.currentTarget.value)}
-        />
+        <NativeSelect label={tNew('department')} data={departments} value={tenant} onChange={setTenant} />
       )}
       <div>
         <NativeSelect
@@ -154,7 +150,7 @@ export function NewCourseScreen() {
           }
           error={isTeacher && known.data && !template && tTemplates('noneForTeacher')}
           value={template?.id ?? ''}
-          onChange={(event) => setTemplate(event.currentTarget.value)}
+          onChange={setTemplate}
           required
         />
         {!isTeacher && (
@@ -170,17 +166,12 @@ export function NewCourseScreen() {
         min={today}
         max="9999-12-30"
         value={lastDay}
-        onChange={(event) => setLastDay(event.currentTarget.value)}
+        onChange={setLastDay}
         required={needsEnd}
       />
       {dvos === 'linux' && <SoftwareFields rows={2} />}
       <InviteField value={invite} onChange={setInvite} />
-      <Checkbox
-        label={t('perTeam')}
-        description={t('perTeamHint')}
-        checked={perTeam}
-        onChange={(event) => setPerTeam(event.currentTarget.checked)}
-      />
+      <Checkbox label={t('perTeam')} description={t('perTeamHint')} checked={perTeam} onChange={setPerTeam} />
       <Button type="submit" loading={created.fetching} disabled={count === 0 || preview.isStale}>
         {t('confirm', { count })}
       </Button>
@@ -195,9 +186,7 @@ export function NewCourseScreen() {
             <Stack gap="sm">
               {result?.course ? (
                 <>
-                  <Title order={2} fz={18}>
-                    {t('created', { name: result.course.name })}
-                  </Title>
+                  <Heading>{t('created', { name: result.course.name })}</Heading>
                   <Invitations course={result.course.name} invitations={result.invitations} />
                   {count < result.rows.length && <Text size="sm">{t('rejectedLater')}</Text>}
                   <Refusal error={built.error} />
@@ -233,11 +222,7 @@ export function NewCourseScreen() {
             ) : preview.isStale ? (
               <Skeleton h={200} />
             ) : (
-              !preview.error && (
-                <Text size="sm" c="dimmed">
-                  {t(file ? 'previewNeeds' : 'how')}
-                </Text>
-              )
+              !preview.error && <Note>{t(file ? 'previewNeeds' : 'how')}</Note>
             )}
           </Stack>
         </Flex>

@@ -1,6 +1,7 @@
 'use client';
 
 import { Anchor, Button, Group, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -35,7 +36,7 @@ export default function ApplicationsDialog({
   onClose: () => void;
 }) {
   const t = useTranslations('applications');
-  const [port, setPort] = useState('');
+  const [port, setPort] = useInputState('');
   const [stopping, setStopping] = useState<Application | null>(null);
   const [queueing, setQueueing] = useState<Application | null>(null);
   const { data, error, refresh } = usePolledQuery(
@@ -111,7 +112,7 @@ export default function ApplicationsDialog({
             max={65_535}
             flex={1}
             value={port}
-            onChange={(event) => setPort(event.currentTarget.value)}
+            onChange={setPort}
             required
           />
           <Button type="submit" variant="default">

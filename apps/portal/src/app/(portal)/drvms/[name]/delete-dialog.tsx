@@ -1,7 +1,7 @@
 'use client';
 import { Button, Group, Stack, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { Dialog } from '@/parts/dialog';
 
 /** Deleting a DRVM loses its files: the user types its name first. */
@@ -15,17 +15,12 @@ export default function DeleteDialog({
   onConfirm: () => void;
 }) {
   const t = useTranslations('deleteDrvm');
-  const [typed, setTyped] = useState('');
+  const [typed, setTyped] = useInputState('');
   return (
     <Dialog title={t('title', { name })} onClose={onClose}>
       <Stack>
         <Text size="sm">{t('what')}</Text>
-        <TextInput
-          label={t('typeName', { name })}
-          value={typed}
-          onChange={(event) => setTyped(event.currentTarget.value)}
-          data-autofocus
-        />
+        <TextInput label={t('typeName', { name })} value={typed} onChange={setTyped} data-autofocus />
         <Group justify="flex-end">
           <Button variant="subtle" color="gray" onClick={onClose}>
             {t('cancel')}

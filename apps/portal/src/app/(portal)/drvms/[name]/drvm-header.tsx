@@ -7,6 +7,7 @@ import { useState } from 'react';
 import type * as Gql from '@/gen/graphql';
 import { useErrorText } from '@/i18n/use-error-text';
 import Link from '@/parts/link';
+import { Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
@@ -65,10 +66,10 @@ export function DrvmHeader({
             </Title>
             <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} size="md" />
           </Group>
-          <Text c="dimmed" size="sm">
+          <Note>
             {t('summary', { department: drvm.tenant, dvos: drvm.dvos, nodes: drvm.slices.length })}
             {drvm.owner && ` · ${tSharing('owner', { owner: drvm.owner })}`}
-          </Text>
+          </Note>
           {drvm.detail && <Text size="sm">{translate(drvm.detailText ?? drvm.detail)}</Text>}
           {drvm.protection && <ProtectionLine protection={drvm.protection} />}
         </div>

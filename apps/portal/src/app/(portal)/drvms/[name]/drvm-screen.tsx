@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Paper, SimpleGrid, Skeleton, Stack, Text, Title } from '@mantine/core';
+import { Button, Group, Paper, SimpleGrid, Skeleton, Stack, Text } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import { IconApps, IconPlayerPlay } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
@@ -10,6 +10,7 @@ import type { DrvmDetailQuery, ProcessFieldsFragment as Process } from '@/gen/gr
 import { EndedProcessesQuery, ProcessesSubscription } from '@/graphql/drvm';
 import { LiveBadge } from '@/parts/live-badge';
 import { OperationProgress } from '@/parts/operation-progress';
+import { Heading, Note } from '@/parts/small';
 import { useAddress } from '@/parts/use-address';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -138,16 +139,10 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         </GuestsPanel>
       )}
       {kind?.guests && mayRun && <GuestTools drvm={drvm} mayManage={mayManage} />}
-      {typeof drvm.usableDiskGiB === 'number' && (
-        <Text size="sm" c="dimmed">
-          {t('usableDisk', { gib: drvm.usableDiskGiB })}
-        </Text>
-      )}
+      {typeof drvm.usableDiskGiB === 'number' && <Note>{t('usableDisk', { gib: drvm.usableDiskGiB })}</Note>}
       <Paper className="card" p="md" radius="md" component="section">
         <Group justify="space-between" mb="xs">
-          <Title order={2} fz={18}>
-            {t('processes')}
-          </Title>
+          <Heading>{t('processes')}</Heading>
           <Group gap="xs">
             <LiveBadge updatedAt={updatedAt} />
             {marked.length > 0 && (

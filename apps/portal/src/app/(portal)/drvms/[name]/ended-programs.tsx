@@ -1,6 +1,7 @@
 'use client';
 import { Button, Group, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
+import { Note } from '@/parts/small';
 
 /** Programs that have ended, newest first. Choosing one shows its output. */
 export function EndedPrograms({
@@ -16,9 +17,7 @@ export function EndedPrograms({
   if (programs.length === 0) return null;
   return (
     <Group gap="xs" mt="sm" role="group" aria-label={t('ended')}>
-      <Text size="sm" c="dimmed">
-        {t('ended')}
-      </Text>
+      <Note>{t('ended')}</Note>
       {programs.map(({ pid, command }) => (
         <Button
           key={pid}

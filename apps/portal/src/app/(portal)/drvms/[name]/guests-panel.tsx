@@ -1,5 +1,5 @@
 'use client';
-import { Alert, Button, Group, Paper, Text, Title } from '@mantine/core';
+import { Alert, Button, Group, Paper, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
@@ -9,6 +9,7 @@ import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ScrollBox } from '@/parts/scroll-box';
+import { Detail, Heading } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
@@ -37,48 +38,40 @@ export default function GuestsPanel({
   if (data === undefined) return <Awaited error={error} onRetry={refresh} height={120} />;
   return (
     <Paper className="card" p="md" radius="md" component="section">
-      <Title order={2} fz={18} mb="xs">
-        {t('title')}
-      </Title>
+      <Heading mb="xs">{t('title')}</Heading>
       <ScrollBox label={t('title')}>
         <Table heads={[...COLUMNS, ...(mayUse ? ['actions'] : [])].map((column) => t(`columns.${column}`))}>
-          <tbody>
-            {data.guests.map((guest) => (
-              <tr key={guest.name}>
-                <td>{guest.name}</td>
+          {data.guests.map((guest) => (
+            <tr key={guest.name}>
+              <td>{guest.name}</td>
+              <td>
+                {t(`states.${guest.state}`)}
+                {guest.hasAgent === false && <Detail>{t('noAgent')}</Detail>}
+              </td>
+              <td>{guest.node ?? '–'}</td>
+              <td className="figure">{guest.address}</td>
+              <td>{guest.accelerator ? t(`accelerators.${guest.accelerator}`) : '–'}</td>
+              <td className="figure">{amount('memoryMiB', guest.localMemoryMiB)}</td>
+              <td className="figure">{amount('memoryMiB', guest.remoteMemoryMiB)}</td>
+              <td className="figure">{Math.round(guest.pagingBytesPerSecond / 2 ** 20)} MiB/s</td>
+              {mayUse && (
                 <td>
-                  {t(`states.${guest.state}`)}
-                  {guest.hasAgent === false && (
-                    <Text size="xs" c="dimmed">
-                      {t('noAgent')}
-                    </Text>
-                  )}
+                  <Group gap="xs">
+                    {(guest.state === 'off' ? ACTIONS_WHILE_OFF : ACTIONS).map((action) => (
+                      <Button
+                        key={action}
+                        size="compact-sm"
+                        variant="light"
+                        onClick={() => setAsked({ guest: guest.name, action })}
+                      >
+                        {t(`${action}.does`)}
+                      </Button>
+                    ))}
+                  </Group>
                 </td>
-                <td>{guest.node ?? '–'}</td>
-                <td className="figure">{guest.address}</td>
-                <td>{guest.accelerator ? t(`accelerators.${guest.accelerator}`) : '–'}</td>
-                <td className="figure">{amount('memoryMiB', guest.localMemoryMiB)}</td>
-                <td className="figure">{amount('memoryMiB', guest.remoteMemoryMiB)}</td>
-                <td className="figure">{Math.round(guest.pagingBytesPerSecond / 2 ** 20)} MiB/s</td>
-                {mayUse && (
-                  <td>
-                    <Group gap="xs">
-                      {(guest.state === 'off' ? ACTIONS_WHILE_OFF : ACTIONS).map((action) => (
-                        <Button
-                          key={action}
-                          size="compact-sm"
-                          variant="light"
-                          onClick={() => setAsked({ guest: guest.name, action })}
-                        >
-                          {t(`${action}.does`)}
-                        </Button>
-                      ))}
-                    </Group>
-                  </td>
-                )}
-              </tr>
-            ))}
-          </tbody>
+              )}
+            </tr>
+          ))}
         </Table>
       </ScrollBox>
       {data.guests.map(

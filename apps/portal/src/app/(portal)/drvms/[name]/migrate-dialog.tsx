@@ -8,6 +8,7 @@ import { MigrateProcessMutation, MigrationPreviewQuery } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
 import { Dialog } from '@/parts/dialog';
 import { Refusal } from '@/parts/refusal';
+import { Detail } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 type Slice = NonNullable<DrvmDetailQuery['drvm']>['slices'][number];
@@ -127,14 +128,14 @@ export default function MigrateDialog({
                       <Text fw={600} size="sm">
                         {slice.node} {isHere && `· ${t('here')}`} {!isUp && `· ${t('notRunning')}`}
                       </Text>
-                      <Text size="xs" c="dimmed" className="numeric">
+                      <Detail className="numeric">
                         {t('load', {
                           used: amount('cpu', slice.usedCpu),
                           cpu: amount('cpu', slice.cpu),
                           memory: amount('memoryMiB', Math.max(0, slice.memoryMiB - slice.usedMemoryMiB)),
                           processes: slice.processes,
                         })}
-                      </Text>
+                      </Detail>
                     </div>
                   </Group>
                 </Radio.Card>

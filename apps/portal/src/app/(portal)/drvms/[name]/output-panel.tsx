@@ -1,8 +1,10 @@
 'use client';
-import { Group, Paper, Switch, Text, Title } from '@mantine/core';
+import { Group, Paper, Switch, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
-import { useEffect, useRef, useState } from 'react';
+import { useEffect, useRef } from 'react';
 import { Refusal } from '@/parts/refusal';
+import { Heading } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { OutputText } from './output-text';
 import { useOutput } from './use-output';
@@ -24,7 +26,7 @@ export default function OutputPanel({
 }) {
   const t = useTranslations('output');
   const shown = useOutput(drvm, pid);
-  const [isFollowing, setFollowing] = useState(true);
+  const [isFollowing, setFollowing] = useInputState(true);
   const panel = useRef<HTMLDivElement>(null);
 
   useEffect(() => {
@@ -35,9 +37,7 @@ export default function OutputPanel({
     <Paper className="card" p="md" radius="md" component="section" ref={panel}>
       <Group justify="space-between" mb="xs">
         <Group gap="sm">
-          <Title order={2} fz={18}>
-            {t('title', { pid })}
-          </Title>
+          <Heading>{t('title', { pid })}</Heading>
           <Text ff="monospace" size="sm" c="dimmed" truncate maw={320}>
             {command}
           </Text>
@@ -49,12 +49,7 @@ export default function OutputPanel({
             </Tag>
           )}
         </Group>
-        <Switch
-          size="sm"
-          label={t('follow')}
-          checked={isFollowing}
-          onChange={(event) => setFollowing(event.currentTarget.checked)}
-        />
+        <Switch size="sm" label={t('follow')} checked={isFollowing} onChange={setFollowing} />
       </Group>
       <Refusal error={shown.error} />
       {shown.isPartial && (

@@ -12,6 +12,7 @@ import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { notifyDone } from '@/parts/notify';
+import { Detail } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { DRAGGED_PROCESS } from './dragged-process';
@@ -70,24 +71,22 @@ export function ProcessTable({
           mayChange ? t('actions') : null,
         ]}
       >
-        <tbody>
-          {processes.map((process) => (
-            <Row
-              key={process.pid}
-              drvm={drvm}
-              process={process}
-              isChosen={process.pid === chosenPid}
-              isMarked={marked.some(({ pid }) => pid === process.pid)}
-              mayChange={mayChange}
-              mayMigrate={mayMigrate}
-              onChoose={onChoose}
-              onMark={onMark}
-              onMigrate={onMigrate}
-              onDragged={onDragged}
-              onEnd={setEnding}
-            />
-          ))}
-        </tbody>
+        {processes.map((process) => (
+          <Row
+            key={process.pid}
+            drvm={drvm}
+            process={process}
+            isChosen={process.pid === chosenPid}
+            isMarked={marked.some(({ pid }) => pid === process.pid)}
+            mayChange={mayChange}
+            mayMigrate={mayMigrate}
+            onChoose={onChoose}
+            onMark={onMark}
+            onMigrate={onMigrate}
+            onDragged={onDragged}
+            onEnd={setEnding}
+          />
+        ))}
       </Table>
       {ending && (
         <ConfirmDialog
@@ -238,8 +237,8 @@ function PinnedNote({ text }: { text: Localizable }): ReactNode {
   const translate = useErrorText();
   const reason = translate(text);
   return (
-    <Text size="xs" c="dimmed" miw={100} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
+    <Detail miw={100} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
       {t('pinned', { reason })}
-    </Text>
+    </Detail>
   );
 }

@@ -13,6 +13,7 @@ import { DialogButtons, Form } from '@/parts/form';
 import { Outages } from '@/parts/outages';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Rejected } from '@/parts/rejected';
+import { Detail, Note } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 import { useNodeNames } from '@/parts/use-cluster-map';
 import { useWords } from '@/parts/use-words';
@@ -152,9 +153,7 @@ export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: (
             {t('preview')}
           </Text>
           {!asksSomething ? (
-            <Text size="sm" c="dimmed">
-              {t('nothing')}
-            </Text>
+            <Note>{t('nothing')}</Note>
           ) : planned.error ? (
             <Trouble error={planned.error} />
           ) : previewed === null ? (
@@ -170,9 +169,7 @@ export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: (
                   </b>
                   {step.action !== 'slice.remove' &&
                     ` ${amount('cpu', step.cpu)} · ${amount('memoryMiB', step.memoryMiB)} · ${amount('diskGiB', step.diskGiB)}`}
-                  <Text size="xs" c="dimmed">
-                    {inWords(step.reason, step.why?.code)}
-                  </Text>
+                  <Detail>{inWords(step.reason, step.why?.code)}</Detail>
                 </List.Item>
               ))}
             </List>

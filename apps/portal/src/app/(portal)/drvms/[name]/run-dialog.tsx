@@ -1,5 +1,6 @@
 'use client';
 import { Button, Select, Switch, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useEffect, useRef, useState } from 'react';
 import { useMutation } from 'urql';
@@ -48,10 +49,10 @@ export default function RunDialog({
   onClose: () => void;
 }) {
   const t = useTranslations('run');
-  const [program, setProgram] = useState(isNative ? '' : '/bin/primes');
-  const [words, setWords] = useState('');
+  const [program, setProgram] = useInputState(isNative ? '' : '/bin/primes');
+  const [words, setWords] = useInputState('');
   const [node, setNode] = useState<string | null>(null);
-  const [replicate, setReplicate] = useState(replicatesByDefault);
+  const [replicate, setReplicate] = useInputState(replicatesByDefault);
   const [{ error, fetching }, run] = useMutation(RunProgramMutation);
 
   const asked = useRef({ text: '', requestKey: '' });
@@ -77,7 +78,7 @@ export default function RunDialog({
           label={t(isNative ? 'command' : 'program')}
           description={t(isNative ? 'commandHint' : 'programHint')}
           value={program}
-          onChange={(event) => setProgram(event.currentTarget.value)}
+          onChange={setProgram}
           required
           data-autofocus
         />
@@ -86,7 +87,7 @@ export default function RunDialog({
             label={t('arguments')}
             description={t('argumentsHint')}
             value={words}
-            onChange={(event) => setWords(event.currentTarget.value)}
+            onChange={setWords}
           />
         )}
         <Select
@@ -103,7 +104,7 @@ export default function RunDialog({
             label={t('replicate')}
             description={t('replicateHint')}
             checked={replicate}
-            onChange={(event) => setReplicate(event.currentTarget.checked)}
+            onChange={setReplicate}
           />
         )}
         {fetching && !isNative && <LoadProgress />}

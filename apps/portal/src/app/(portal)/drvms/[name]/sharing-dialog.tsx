@@ -1,5 +1,6 @@
 'use client';
 import { Button, Checkbox, Divider, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useId, useState } from 'react';
 import { type CombinedError, useMutation } from 'urql';
@@ -9,6 +10,7 @@ import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
+import { Detail } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 const ACCESS = ['view', 'use', 'manage'] as const;
@@ -31,8 +33,8 @@ export default function SharingDialog({
     (group) => group.tenant === tenant,
   );
   const groupList = useId();
-  const [grantee, setGrantee] = useState('');
-  const [access, setAccess] = useState('view');
+  const [grantee, setGrantee] = useInputState('');
+  const [access, setAccess] = useInputState('view');
   const [refusal, setRefusal] = useState<CombinedError>();
   const [, share] = useMutation(ShareMutation);
   const [, unshare] = useMutation(UnshareMutation);
@@ -102,20 +104,13 @@ export default function SharingDialog({
                     list={groupList}
                     autoComplete="off"
                     value={grantee}
-                    onChange={(event) => setGrantee(event.currentTarget.value)}
+                    onChange={setGrantee}
                     required
                   />
-                  <NativeSelect
-                    label={t('level')}
-                    data={levels}
-                    value={access}
-                    onChange={(event) => setAccess(event.currentTarget.value)}
-                  />
+                  <NativeSelect label={t('level')} data={levels} value={access} onChange={setAccess} />
                   <Button type="submit">{t('share')}</Button>
                 </Group>
-                <Text size="xs" c="dimmed">
-                  {t('levels')}
-                </Text>
+                <Detail>{t('levels')}</Detail>
                 <datalist id={groupList}>
                   {groups?.map((group) => (
                     <option key={group.id} value={`group:${group.name}`} />
@@ -139,8 +134,8 @@ function OwnerForm({
   onSubmit: (owner: string | null) => void;
 }) {
   const t = useTranslations('sharing');
-  const [owner, setOwner] = useState('');
-  const [isTicked, setTicked] = useState(false);
+  const [owner, setOwner] = useInputState('');
+  const [isTicked, setTicked] = useInputState(false);
   const opens = isTicked && isPrivate;
   return (
     <Form onSubmit={() => onSubmit(opens ? null : owner.trim())} gap="xs">
@@ -150,7 +145,7 @@ function OwnerForm({
           label={t('newOwner')}
           name="owner"
           value={owner}
-          onChange={(event) => setOwner(event.currentTarget.value)}
+          onChange={setOwner}
           disabled={opens}
           required={!opens}
         />
@@ -158,13 +153,7 @@ function OwnerForm({
           {t('changeOwner')}
         </Button>
       </Group>
-      {isPrivate && (
-        <Checkbox
-          label={t('makeOpen')}
-          checked={opens}
-          onChange={(event) => setTicked(event.currentTarget.checked)}
-        />
-      )}
+      {isPrivate && <Checkbox label={t('makeOpen')} checked={opens} onChange={setTicked} />}
     </Form>
   );
 }

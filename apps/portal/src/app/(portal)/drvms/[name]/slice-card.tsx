@@ -5,6 +5,7 @@ import type { DrvmDetailQuery } from '@/gen/graphql';
 import { useAmounts } from '@/parts/amounts';
 import { LoanNote } from '@/parts/loan-note';
 import { Meter } from '@/parts/meter';
+import { Detail } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { DRAGGED_PROCESS } from './dragged-process';
 import classes from './slice-card.module.css';
@@ -47,15 +48,9 @@ export function SliceCard({
         <Group gap={6}>
           <Text fw={600}>{slice.node}</Text>
           {slice.isHome && (
-            <Text size="xs" c="dimmed" title={t(isPooled ? 'primaryHintPooled' : 'primaryHint')}>
-              {t('primary')}
-            </Text>
+            <Detail title={t(isPooled ? 'primaryHintPooled' : 'primaryHint')}>{t('primary')}</Detail>
           )}
-          {slice.isInStep && (
-            <Text size="xs" c="dimmed" title={t('inSyncHint')}>
-              {t('inSync')}
-            </Text>
-          )}
+          {slice.isInStep && <Detail title={t('inSyncHint')}>{t('inSync')}</Detail>}
         </Group>
         <StateBadge state={slice.state} size="xs" />
       </Group>
@@ -63,9 +58,9 @@ export function SliceCard({
         <Meter metric="cpu" label={t('cpu')} capacity={slice.cpu} used={slice.usedCpu} />
         <LoanNote slice={slice} />
         <Meter metric="memoryMiB" label={t('memory')} capacity={slice.memoryMiB} used={slice.usedMemoryMiB} />
-        <Text size="xs" c="dimmed" lineClamp={1}>
+        <Detail lineClamp={1}>
           {t('sliceLine', { disk: amount('diskGiB', slice.diskGiB), processes: slice.processes })}
-        </Text>
+        </Detail>
       </Stack>
     </Paper>
   );

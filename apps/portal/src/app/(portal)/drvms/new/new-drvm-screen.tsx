@@ -11,6 +11,7 @@ import {
   Text,
   TextInput,
 } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import dynamic from 'next/dynamic';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
@@ -51,22 +52,22 @@ export function NewDrvmScreen() {
   const viewer = useViewer();
   const [{ data }] = useQuery({ query: QuotasQuery });
   const [name, setName] = useState('');
-  const [owner, setOwner] = useState('');
+  const [owner, setOwner] = useInputState('');
   // What is in the address is the proposal of whoever led here.
   const { written } = useAddress();
-  const [chosenTenant, setTenant] = useState<string | null>(written('tenant'));
+  const [chosenTenant, setTenant] = useInputState<string | null>(written('tenant'));
   const [typedCpu, setCpu] = useState<Quantity | undefined>(Number(written('cpu')) || undefined);
   const [typedMemory, setMemory] = useState<Quantity | undefined>(Number(written('memory')) || undefined);
   const [typedDisk, setDisk] = useState<Quantity>();
-  const [isPersonal, setPersonal] = useState<boolean>();
-  const [isSite, setSite] = useState(false);
+  const [isPersonal, setPersonal] = useInputState<boolean>();
+  const [isSite, setSite] = useInputState(false);
   const [chosenPurpose, setPurpose] = useState<Purpose>();
   const [environment, setEnvironment] = useState({ tenant: '', name: '' });
   const [nodeCount, setNodeCount] = useState<Quantity>('');
   const [chosenDvos, setDvos] = useState<string>();
-  const [chosenImage, setImage] = useState('');
-  const [replicas, setReplicas] = useState('1');
-  const [chosenPolicy, setPolicy] = useState<string>();
+  const [chosenImage, setImage] = useInputState('');
+  const [replicas, setReplicas] = useInputState('1');
+  const [chosenPolicy, setPolicy] = useInputState<string>();
   const [guests, setGuests] = useState<Quantity>(1);
   const [guestValues, setGuestValues] = useState<GuestValues>({});
   const [chosenOnDemand, setOnDemand] = useState<boolean>();
@@ -179,7 +180,7 @@ export function NewDrvmScreen() {
                 description={t('departmentHint')}
                 data={tenants}
                 value={tenant ?? ''}
-                onChange={(event) => setTenant(event.currentTarget.value)}
+                onChange={setTenant}
                 required
               />
             )}
@@ -215,7 +216,7 @@ export function NewDrvmScreen() {
                 name="image"
                 data={[{ value: '', label: kind?.guests ? 'Debian' : t('hostImage') }, ...images]}
                 value={image}
-                onChange={(event) => setImage(event.currentTarget.value)}
+                onChange={setImage}
               />
             )}
             {dvos === 'linux' && tenant && (
@@ -251,7 +252,7 @@ export function NewDrvmScreen() {
                 data={REPLICAS}
                 value={input.replicas}
                 disabled={!canReplicate}
-                onChange={(event) => setReplicas(event.currentTarget.value)}
+                onChange={setReplicas}
               />
               <NativeSelect
                 label={t('policy')}
@@ -261,7 +262,7 @@ export function NewDrvmScreen() {
                   { value: 'pack', label: t('pack') },
                 ]}
                 value={policy}
-                onChange={(event) => setPolicy(event.currentTarget.value)}
+                onChange={setPolicy}
               />
               <NativeSelect
                 label={t('dvos')}
@@ -298,7 +299,7 @@ export function NewDrvmScreen() {
                 name="owner"
                 description={t('ownerHint')}
                 value={owner}
-                onChange={(event) => setOwner(event.currentTarget.value)}
+                onChange={setOwner}
               />
               {dvos === 'linux' && (
                 <Checkbox
@@ -306,7 +307,7 @@ export function NewDrvmScreen() {
                   description={t('personalAccountsHint')}
                   style={{ alignSelf: 'end' }}
                   checked={hasAccounts}
-                  onChange={(event) => setPersonal(event.currentTarget.checked)}
+                  onChange={setPersonal}
                 />
               )}
               {hasAccounts && viewer.role === 'supra-admin' && (
@@ -315,7 +316,7 @@ export function NewDrvmScreen() {
                   description={t('siteAccountsHint')}
                   style={{ alignSelf: 'end' }}
                   checked={isSite}
-                  onChange={(event) => setSite(event.currentTarget.checked)}
+                  onChange={setSite}
                 />
               )}
               <Checkbox

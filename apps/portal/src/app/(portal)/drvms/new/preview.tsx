@@ -10,6 +10,7 @@ import { PlanDrvmMutation } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
 import { Refusal } from '@/parts/refusal';
 import { ScrollBox } from '@/parts/scroll-box';
+import { Detail, Note } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { useWords } from '@/parts/use-words';
 import { QuotaMeters } from './quota-meters';
@@ -49,9 +50,9 @@ export default function Preview({
           <Title order={2} fz={16}>
             {t('quota')}
           </Title>
-          <Text size="xs" c="dimmed" mb="xs" visibleFrom="sm">
+          <Detail mb="xs" visibleFrom="sm">
             {t('quotaWords')}
-          </Text>
+          </Detail>
           <QuotaMeters department={department} asked={input} />
         </Paper>
       )}
@@ -64,27 +65,21 @@ export default function Preview({
         ) : planned.data ? (
           <ScrollBox label={t('plan')}>
             <Table heads={[t('node'), t('cpu'), t('memory'), t('disk'), t('reason')]}>
-              <tbody>
-                {planned.data.planDrvm.steps.map((step) => (
-                  <tr key={step.node}>
-                    <td>{step.node}</td>
-                    <td className="figure">{amount('cpu', step.cpu)}</td>
-                    <td className="figure">{amount('memoryMiB', step.memoryMiB)}</td>
-                    <td className="figure">{amount('diskGiB', step.diskGiB)}</td>
-                    <td style={{ minWidth: 220 }}>
-                      <Text size="xs" c="dimmed">
-                        {inWords(step.reason, step.why?.code)}
-                      </Text>
-                    </td>
-                  </tr>
-                ))}
-              </tbody>
+              {planned.data.planDrvm.steps.map((step) => (
+                <tr key={step.node}>
+                  <td>{step.node}</td>
+                  <td className="figure">{amount('cpu', step.cpu)}</td>
+                  <td className="figure">{amount('memoryMiB', step.memoryMiB)}</td>
+                  <td className="figure">{amount('diskGiB', step.diskGiB)}</td>
+                  <td style={{ minWidth: 220 }}>
+                    <Detail>{inWords(step.reason, step.why?.code)}</Detail>
+                  </td>
+                </tr>
+              ))}
             </Table>
           </ScrollBox>
         ) : (
-          <Text c="dimmed" size="sm">
-            {t('planning')}
-          </Text>
+          <Note>{t('planning')}</Note>
         )}
         {!planned.error && typeof local === 'number' && (
           <Text size="sm" mt="xs">

@@ -6,6 +6,7 @@ import { useState } from 'react';
 import type { DepartmentFieldsFragment } from '@/gen/graphql';
 import { METRICS, type Metric, useAmounts } from '@/parts/amounts';
 import { Meter } from '@/parts/meter';
+import { Detail } from '@/parts/small';
 
 const AskQuotaDialog = dynamic(() => import('../../departments/ask-quota-dialog'), { ssr: false });
 
@@ -51,9 +52,7 @@ export function QuotaMeters({
                 )}
               </>
             ) : (
-              <Text size="xs" c="dimmed">
-                {t('noQuota', { amount: amount(metric, held) })}
-              </Text>
+              <Detail>{t('noQuota', { amount: amount(metric, held) })}</Detail>
             )}
           </div>
         );

@@ -1,5 +1,6 @@
 'use client';
 import { Radio, Stack, Text, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { type CombinedError, useMutation, useQuery } from 'urql';
@@ -16,6 +17,7 @@ import { useDrainLimit } from '@/parts/drain-limit';
 import { DrainPreview } from '@/parts/drain-preview';
 import { DialogButtons } from '@/parts/form';
 import { Outages } from '@/parts/outages';
+import { Note } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
@@ -35,7 +37,7 @@ export default function ActionDialog({
 }) {
   const t = useTranslations('nodeActions');
   const [mode, setMode] = useState<string>('return');
-  const [typed, setTyped] = useState('');
+  const [typed, setTyped] = useInputState('');
   // As it was when it was asked: the node changes while it is carried out.
   const [isForced] = useState(needsForce);
   const isTyped = isForced || action === 'remove';
@@ -97,11 +99,7 @@ export default function ActionDialog({
       onClose={onClose}
       size={action === 'drain' ? 'xl' : 'lg'}
       operation={operation}
-      afterwards={
-        <Text size="sm" c="dimmed">
-          {t('goesOn')}
-        </Text>
-      }
+      afterwards={<Note>{t('goesOn')}</Note>}
     >
       <Stack>
         <Text size="sm">{t(`${action}.what`, { name })}</Text>
@@ -128,12 +126,7 @@ export default function ActionDialog({
           </Text>
         )}
         {isTyped && (
-          <TextInput
-            label={t('typeName', { name })}
-            value={typed}
-            onChange={(event) => setTyped(event.currentTarget.value)}
-            data-autofocus
-          />
+          <TextInput label={t('typeName', { name })} value={typed} onChange={setTyped} data-autofocus />
         )}
         {error && <Trouble error={error} />}
         <DialogButtons

@@ -15,7 +15,7 @@ import { LiveBadge } from '@/parts/live-badge';
 import { LoanNote } from '@/parts/loan-note';
 import { MetricMeters } from '@/parts/metric-meters';
 import { Section } from '@/parts/section';
-import { Fact } from '@/parts/small';
+import { Detail, Fact, Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
@@ -100,9 +100,7 @@ export function NodeScreen({ name }: { name: string }) {
       <MetricMeters capacity={node.capacity} allocated={node.allocated} used={node.used} />
       <Section title={t('slices')}>
         {node.slices.length === 0 ? (
-          <Text c="dimmed" size="sm">
-            {t('noSlices')}
-          </Text>
+          <Note>{t('noSlices')}</Note>
         ) : (
           <Table
             heads={[
@@ -115,26 +113,24 @@ export function NodeScreen({ name }: { name: string }) {
               t('state'),
             ]}
           >
-            <tbody>
-              {node.slices.map((slice) => (
-                <tr key={slice.id}>
-                  <td>
-                    <DrvmLink name={slice.drvm} id={slice.drvmId} />
-                  </td>
-                  <td>{slice.tenant}</td>
-                  <td className="figure">
-                    {amount('cpu', slice.cpu)}
-                    <LoanNote slice={slice} />
-                  </td>
-                  <td className="figure">{amount('memoryMiB', slice.memoryMiB)}</td>
-                  <td className="figure">{amount('diskGiB', slice.diskGiB)}</td>
-                  <td className="figure">{slice.processes}</td>
-                  <td>
-                    <StateBadge state={slice.state} />
-                  </td>
-                </tr>
-              ))}
-            </tbody>
+            {node.slices.map((slice) => (
+              <tr key={slice.id}>
+                <td>
+                  <DrvmLink name={slice.drvm} id={slice.drvmId} />
+                </td>
+                <td>{slice.tenant}</td>
+                <td className="figure">
+                  {amount('cpu', slice.cpu)}
+                  <LoanNote slice={slice} />
+                </td>
+                <td className="figure">{amount('memoryMiB', slice.memoryMiB)}</td>
+                <td className="figure">{amount('diskGiB', slice.diskGiB)}</td>
+                <td className="figure">{slice.processes}</td>
+                <td>
+                  <StateBadge state={slice.state} />
+                </td>
+              </tr>
+            ))}
           </Table>
         )}
       </Section>
@@ -148,28 +144,26 @@ export function NodeScreen({ name }: { name: string }) {
             <Awaited error={powered.error} onRetry={powered.refresh} height={80} />
           ) : (
             <Table isFacts>
-              <tbody>
-                <Fact
-                  name={t('state')}
-                  value={
-                    <Group gap="xs">
-                      <StateBadge state={power.state} />
-                      <Text size="sm">{translate(power.reasonText ?? power.reason)}</Text>
-                    </Group>
-                  }
-                />
-                <Fact
-                  name={t('draw')}
-                  value={t('drawWords', {
-                    watts: watts(power.watts),
-                    idle: watts(power.idleWatts),
-                    full: watts(power.fullWatts),
-                    source: t(`sources.${power.source}`),
-                  })}
-                />
-                <Fact name={t('driver')} value={power.driver === 'none' ? t('noDriver') : power.driver} />
-                <Fact name={t('automatic')} value={t(power.automatic ? 'automaticYes' : 'automaticNo')} />
-              </tbody>
+              <Fact
+                name={t('state')}
+                value={
+                  <Group gap="xs">
+                    <StateBadge state={power.state} />
+                    <Text size="sm">{translate(power.reasonText ?? power.reason)}</Text>
+                  </Group>
+                }
+              />
+              <Fact
+                name={t('draw')}
+                value={t('drawWords', {
+                  watts: watts(power.watts),
+                  idle: watts(power.idleWatts),
+                  full: watts(power.fullWatts),
+                  source: t(`sources.${power.source}`),
+                })}
+              />
+              <Fact name={t('driver')} value={power.driver === 'none' ? t('noDriver') : power.driver} />
+              <Fact name={t('automatic')} value={t(power.automatic ? 'automaticYes' : 'automaticNo')} />
             </Table>
           )}
         </Section>
@@ -177,117 +171,105 @@ export function NodeScreen({ name }: { name: string }) {
       {rules && (
         <Section title={t('rules')}>
           <Table isFacts>
-            <tbody>
-              <Fact
-                name={t('place')}
-                value={
-                  rules.site || rules.rack
-                    ? [rules.site, rules.rack].filter(Boolean).join(' / ')
-                    : t('noPlace')
-                }
-              />
-              <Fact
-                name={t('taints')}
-                value={<Tags words={rules.taints} color="orange" none={t('noTaints')} />}
-              />
-              <Fact
-                name={t('traits')}
-                value={<Tags words={[...rules.set, ...rules.found]} color="blue" none={t('noLabels')} />}
-              />
-              <Fact
-                name={t('burnIn')}
-                value={
-                  <Stack gap={4} align="flex-start">
-                    <Group gap="xs">
-                      <StateBadge state={rules.probation} />
-                      {rules.checkedAt && (
-                        <Text size="xs" c="dimmed">
-                          {moment(rules.checkedAt)}
-                        </Text>
-                      )}
-                    </Group>
-                    {rules.checks.length > 0 && (
-                      <details>
-                        <summary>{t('checks', { count: rules.checks.length })}</summary>
-                        <List size="sm" mt={4}>
-                          {rules.checks.map((check) => (
-                            <List.Item key={check.name}>
-                              <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} ·{' '}
-                              {translate(check.detailText ?? check.detail)}
-                            </List.Item>
-                          ))}
-                        </List>
-                      </details>
-                    )}
-                  </Stack>
-                }
-              />
-            </tbody>
+            <Fact
+              name={t('place')}
+              value={
+                rules.site || rules.rack ? [rules.site, rules.rack].filter(Boolean).join(' / ') : t('noPlace')
+              }
+            />
+            <Fact
+              name={t('taints')}
+              value={<Tags words={rules.taints} color="orange" none={t('noTaints')} />}
+            />
+            <Fact
+              name={t('traits')}
+              value={<Tags words={[...rules.set, ...rules.found]} color="blue" none={t('noLabels')} />}
+            />
+            <Fact
+              name={t('burnIn')}
+              value={
+                <Stack gap={4} align="flex-start">
+                  <Group gap="xs">
+                    <StateBadge state={rules.probation} />
+                    {rules.checkedAt && <Detail>{moment(rules.checkedAt)}</Detail>}
+                  </Group>
+                  {rules.checks.length > 0 && (
+                    <details>
+                      <summary>{t('checks', { count: rules.checks.length })}</summary>
+                      <List size="sm" mt={4}>
+                        {rules.checks.map((check) => (
+                          <List.Item key={check.name}>
+                            <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} ·{' '}
+                            {translate(check.detailText ?? check.detail)}
+                          </List.Item>
+                        ))}
+                      </List>
+                    </details>
+                  )}
+                </Stack>
+              }
+            />
           </Table>
         </Section>
       )}
       <Section title={t('about')}>
         <Table isFacts>
-          <tbody>
-            <Fact name={t('agent')} value={node.agentVersion} />
-            {node.containerVersions.length > 0 && (
-              <Fact name={t('containerVersions')} value={node.containerVersions.join(', ')} />
-            )}
+          <Fact name={t('agent')} value={node.agentVersion} />
+          {node.containerVersions.length > 0 && (
+            <Fact name={t('containerVersions')} value={node.containerVersions.join(', ')} />
+          )}
+          <Fact
+            name={t('lastSeen')}
+            value={
+              node.lastSeenAt
+                ? format.dateTime(new Date(node.lastSeenAt), { dateStyle: 'medium', timeStyle: 'medium' })
+                : t('never')
+            }
+          />
+          {detail.kinds?.map(({ kind, isOffered, notes, noteTexts }) => (
             <Fact
-              name={t('lastSeen')}
+              key={kind}
+              name={t('drvmsOfKind', { kind })}
               value={
-                node.lastSeenAt
-                  ? format.dateTime(new Date(node.lastSeenAt), { dateStyle: 'medium', timeStyle: 'medium' })
-                  : t('never')
-              }
-            />
-            {detail.kinds?.map(({ kind, isOffered, notes, noteTexts }) => (
-              <Fact
-                key={kind}
-                name={t('drvmsOfKind', { kind })}
-                value={
-                  <>
-                    <div>{t(isOffered ? 'offered' : 'notOffered')}</div>
-                    {(noteTexts ?? notes).map(translate).map((note) => (
-                      <Text key={note} size="sm" c="dimmed">
-                        {note}
-                      </Text>
-                    ))}
-                  </>
-                }
-              />
-            ))}
-            <Fact
-              name={t('isolation')}
-              value={
-                <details>
-                  <summary>{t('isolationDetails')}</summary>
-                  {detail.isolationTexts.map(translate).map((part) => (
-                    <div key={part}>{part}</div>
+                <>
+                  <div>{t(isOffered ? 'offered' : 'notOffered')}</div>
+                  {(noteTexts ?? notes).map(translate).map((note) => (
+                    <Text key={note} size="sm" c="dimmed">
+                      {note}
+                    </Text>
                   ))}
-                </details>
+                </>
               }
             />
-            <Fact
-              name={t('labels')}
-              value={detail.labels.map(({ key, value }) => `${key}=${value}`).join(', ') || t('noLabels')}
-            />
-          </tbody>
+          ))}
+          <Fact
+            name={t('isolation')}
+            value={
+              <details>
+                <summary>{t('isolationDetails')}</summary>
+                {detail.isolationTexts.map(translate).map((part) => (
+                  <div key={part}>{part}</div>
+                ))}
+              </details>
+            }
+          />
+          <Fact
+            name={t('labels')}
+            value={detail.labels.map(({ key, value }) => `${key}=${value}`).join(', ') || t('noLabels')}
+          />
         </Table>
       </Section>
       {detail.interfaces.length > 0 && (
         <Section title={t('interfaces')}>
           <Table heads={[t('name'), t('addresses'), t('speed'), t('state')]}>
-            <tbody>
-              {detail.interfaces.map((each) => (
-                <tr key={each.name}>
-                  <td>{each.name}</td>
-                  <td>{each.addresses.join(', ')}</td>
-                  <td className="numeric">{each.speedMbps ? `${each.speedMbps} Mbit/s` : '–'}</td>
-                  <td>{each.state}</td>
-                </tr>
-              ))}
-            </tbody>
+            {detail.interfaces.map((each) => (
+              <tr key={each.name}>
+                <td>{each.name}</td>
+                <td>{each.addresses.join(', ')}</td>
+                <td className="numeric">{each.speedMbps ? `${each.speedMbps} Mbit/s` : '–'}</td>
+                <td>{each.state}</td>
+              </tr>
+            ))}
           </Table>
         </Section>
       )}

@@ -1,8 +1,8 @@
 'use client';
 import { Checkbox, NativeSelect, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
-import { useState } from 'react';
 import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
 import { SetNodePowerMutation } from '@/graphql/node-settings';
@@ -37,7 +37,7 @@ export function PowerDialog({
 }): ReactNode {
   const t = useTranslations('nodeSettings.power');
   const tConfirm = useTranslations('confirm');
-  const [driver, setDriver] = useState(nodePower.driver);
+  const [driver, setDriver] = useInputState(nodePower.driver);
   const [, save] = useMutation(SetNodePowerMutation);
   const isSame = driver === nodePower.driver;
   const current: Record<string, unknown> = isSame ? JSON.parse(nodePower.settings) : {};
@@ -64,7 +64,7 @@ export function PowerDialog({
         label={t('does')}
         data={[...new Set([nodePower.driver, ...Object.keys(DRIVERS)])]}
         value={driver}
-        onChange={(event) => setDriver(event.currentTarget.value)}
+        onChange={setDriver}
       />
       {fields.map((name) => (
         <TextInput

@@ -1,5 +1,4 @@
 'use client';
-import { Text } from '@mantine/core';
 import { IconRestore, IconTrash } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -18,6 +17,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure, notifyWarning } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
+import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 
@@ -49,9 +49,7 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
         onCreate={mayChange && isUp && take}
       />
       {!isUp || data?.snapshots.length === 0 ? (
-        <Text size="sm" c="dimmed">
-          {t(isUp ? 'snapshots.none' : 'snapshots.notRunning')}
-        </Text>
+        <Note>{t(isUp ? 'snapshots.none' : 'snapshots.notRunning')}</Note>
       ) : !data ? (
         <Awaited error={error} onRetry={refresh} height={80} />
       ) : (

@@ -61,8 +61,8 @@ function AccountTable({ drvm, mayManage }: { drvm: string; mayManage: boolean })
   if (data.drvmAccounts.length === 0) return <Text size="sm">{t('none')}</Text>;
   return (
     <>
-      <Table>
-        <thead>
+      <Table
+        head={
           <tr>
             <th>{t('name')}</th>
             <Box component="th" visibleFrom="sm">
@@ -75,48 +75,47 @@ function AccountTable({ drvm, mayManage }: { drvm: string; mayManage: boolean })
             <th>{t('disk.limit')}</th>
             <th>{t('state')}</th>
           </tr>
-        </thead>
-        <tbody>
-          {data.drvmAccounts.map(({ name, uid, home, state, isOwn, ...disk }) => (
-            <tr key={name}>
-              <td>{isOwn ? t('own', { name }) : name}</td>
-              <Box component="td" visibleFrom="sm">
-                {uid}
-              </Box>
-              <Box component="td" visibleFrom="sm">
-                {home}
-              </Box>
-              <td>
-                <AccountDiskUse {...disk} />
-              </td>
-              <td>
-                <AccountDiskLimit
-                  drvm={drvm}
-                  name={name}
-                  diskLimitMiB={disk.diskLimitMiB}
-                  mayManage={mayManage}
-                  onChange={refresh}
-                />
-              </td>
-              <td>
-                <Group gap="xs">
-                  {t(`states.${state as 'active' | 'left' | 'retired'}`)}
-                  {mayManage &&
-                    state === 'left' &&
-                    (['retire', 'transfer'] as const).map((action) => (
-                      <SmallButton
-                        key={action}
-                        aria-label={t(`${action}Title`, { account: name })}
-                        onClick={() => setAsked({ account: name, action })}
-                      >
-                        {t(action)}
-                      </SmallButton>
-                    ))}
-                </Group>
-              </td>
-            </tr>
-          ))}
-        </tbody>
+        }
+      >
+        {data.drvmAccounts.map(({ name, uid, home, state, isOwn, ...disk }) => (
+          <tr key={name}>
+            <td>{isOwn ? t('own', { name }) : name}</td>
+            <Box component="td" visibleFrom="sm">
+              {uid}
+            </Box>
+            <Box component="td" visibleFrom="sm">
+              {home}
+            </Box>
+            <td>
+              <AccountDiskUse {...disk} />
+            </td>
+            <td>
+              <AccountDiskLimit
+                drvm={drvm}
+                name={name}
+                diskLimitMiB={disk.diskLimitMiB}
+                mayManage={mayManage}
+                onChange={refresh}
+              />
+            </td>
+            <td>
+              <Group gap="xs">
+                {t(`states.${state as 'active' | 'left' | 'retired'}`)}
+                {mayManage &&
+                  state === 'left' &&
+                  (['retire', 'transfer'] as const).map((action) => (
+                    <SmallButton
+                      key={action}
+                      aria-label={t(`${action}Title`, { account: name })}
+                      onClick={() => setAsked({ account: name, action })}
+                    >
+                      {t(action)}
+                    </SmallButton>
+                  ))}
+              </Group>
+            </td>
+          </tr>
+        ))}
       </Table>
       {asked && (
         <ConfirmDialog

@@ -86,30 +86,28 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
           <Awaited error={granted.error} onRetry={granted.refresh} height={60} />
         ) : (
           <Table isFacts>
-            <tbody>
-              <Fact
-                name={tNetwork('outbound')}
-                value={
-                  <>
-                    {network.outbound.join(', ') || '–'}
-                    {network.tenantOutbound.length > 0 && (
-                      <Note>{tNetwork('ofDepartment', { ranges: network.tenantOutbound.join(', ') })}</Note>
-                    )}
-                  </>
-                }
-              />
-              <Fact
-                name={tNetwork('ports')}
-                value={
-                  <>
-                    {portsOf(network).join(', ') || '–'}
-                    {network.closedOn.length > 0 && (
-                      <Note>{tNetwork('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
-                    )}
-                  </>
-                }
-              />
-            </tbody>
+            <Fact
+              name={tNetwork('outbound')}
+              value={
+                <>
+                  {network.outbound.join(', ') || '–'}
+                  {network.tenantOutbound.length > 0 && (
+                    <Note>{tNetwork('ofDepartment', { ranges: network.tenantOutbound.join(', ') })}</Note>
+                  )}
+                </>
+              }
+            />
+            <Fact
+              name={tNetwork('ports')}
+              value={
+                <>
+                  {portsOf(network).join(', ') || '–'}
+                  {network.closedOn.length > 0 && (
+                    <Note>{tNetwork('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
+                  )}
+                </>
+              }
+            />
           </Table>
         )}
       </Section>
@@ -117,11 +115,9 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
       {limits && (
         <Section title={t('limits')} aside={isSupra && edit('limits', t('limits'))}>
           <Table isFacts>
-            <tbody>
-              <Fact name={t('cpuWeight')} value={limits.cpuWeight ?? t('byCpus')} />
-              <Fact name={t('cpus')} value={limits.cpus?.join(', ') ?? t('allCpus')} />
-              <Fact name={t('diskMiBps')} value={limits.diskMiBps ?? t('noLimit')} />
-            </tbody>
+            <Fact name={t('cpuWeight')} value={limits.cpuWeight ?? t('byCpus')} />
+            <Fact name={t('cpus')} value={limits.cpus?.join(', ') ?? t('allCpus')} />
+            <Fact name={t('diskMiBps')} value={limits.diskMiBps ?? t('noLimit')} />
           </Table>
         </Section>
       )}

@@ -69,13 +69,11 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
         <Note>{t('none')}</Note>
       ) : (
         <Table isFacts>
-          <tbody>
-            {LIMITS.filter((name) => policy[name]).map((name) => (
-              <Fact key={name} name={t(name)} value={policy[name]} />
-            ))}
-            {policy.gpusOnlyInJobs && <Fact name={t('gpusOnlyInJobs')} value={t('yes')} />}
-            {licenses && <Fact name={t('licenses')} value={licenses} />}
-          </tbody>
+          {LIMITS.filter((name) => policy[name]).map((name) => (
+            <Fact key={name} name={t(name)} value={policy[name]} />
+          ))}
+          {policy.gpusOnlyInJobs && <Fact name={t('gpusOnlyInJobs')} value={t('yes')} />}
+          {licenses && <Fact name={t('licenses')} value={licenses} />}
         </Table>
       )}
       {isEditing && (

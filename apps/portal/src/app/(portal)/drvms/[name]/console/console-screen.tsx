@@ -11,6 +11,7 @@ import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
 import { notifyFailure } from '@/parts/notify';
+import { Note } from '@/parts/small';
 import { useKept } from '@/parts/use-kept';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
@@ -116,9 +117,7 @@ function Consoles({
           <Title order={isAlone ? 1 : 2} fz={18}>
             {t('title', { name })}
           </Title>
-          <Text c="dimmed" size="sm">
-            {t('of', { department })}
-          </Text>
+          <Note>{t('of', { department })}</Note>
         </div>
         <Group>
           <Switch

@@ -1,5 +1,6 @@
 'use client';
 import { TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import type { CombinedError } from 'urql';
@@ -27,7 +28,7 @@ export default function NameDialog({
   onDone: (path: string) => void;
 }) {
   const t = useTranslations('files');
-  const [name, setName] = useState(path ? nameOf(path) : '');
+  const [name, setName] = useInputState(path ? nameOf(path) : '');
   const [isAsking, setAsking] = useState(false);
   const [error, setError] = useState<CombinedError>();
   const [taken, setTaken] = useState<string>();
@@ -64,7 +65,7 @@ export default function NameDialog({
         <TextInput
           label={t('name')}
           value={name}
-          onChange={(event) => setName(event.currentTarget.value)}
+          onChange={setName}
           error={fault && t(fault)}
           data-autofocus
         />

@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Text, Title } from '@mantine/core';
+import { Anchor, Text } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { JobsQuery } from '@/gen/graphql';
@@ -7,6 +7,7 @@ import { useAmounts } from '@/parts/amounts';
 import Link from '@/parts/link';
 import { jobHref } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
+import { Detail, Heading } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
 
@@ -65,11 +66,7 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
             </td>
             <td>
               <JobState state={state} />
-              {reason && t.has(`reasons.${reason}`) && (
-                <Text size="xs" c="dimmed">
-                  {t(`reasons.${reason}`)}
-                </Text>
-              )}
+              {reason && t.has(`reasons.${reason}`) && <Detail>{t(`reasons.${reason}`)}</Detail>}
             </td>
             <td>{job.user}</td>
             <td className="numeric">
@@ -98,9 +95,7 @@ export function UsageTable({ usage }: { usage: JobsQuery['jobUsage'] }): ReactNo
   const format = useFormatter();
   return (
     <>
-      <Title order={2} fz={18}>
-        {t('usage')}
-      </Title>
+      <Heading>{t('usage')}</Heading>
       <ListTable
         label={t('usage')}
         heads={[t('month'), t('user'), ...USAGE.map((name) => t(`totals.${name}`))]}

@@ -1,5 +1,6 @@
 'use client';
 import { Button, Group, Stack, Switch, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -34,9 +35,9 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
   const access = useDrvmAccess(drvm);
   const mayUse = allows(access, 'use');
   const [first, setFirst] = useState(PAGE);
-  const [isActiveOnly, setActiveOnly] = useState(false);
+  const [isActiveOnly, setActiveOnly] = useInputState(false);
   const [isSubmitting, setSubmitting] = useState(false);
-  const [user, setUser] = useState('');
+  const [user, setUser] = useInputState('');
   const filter = { phase: isActiveOnly ? 'active' : undefined, user: user.trim() || undefined };
   const { data, error, refresh } = usePolledQuery(
     { query: JobsQuery, variables: { drvm, first, filter } },
@@ -46,18 +47,14 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
     <Stack gap="md">
       <ScreenHead isTab title={t('title', { name })} what={t('what')} />
       <Group justify="space-between">
-        <Switch
-          label={t('activeOnly')}
-          checked={isActiveOnly}
-          onChange={(event) => setActiveOnly(event.currentTarget.checked)}
-        />
+        <Switch label={t('activeOnly')} checked={isActiveOnly} onChange={setActiveOnly} />
         <TextInput
           aria-label={t('ofUser')}
           placeholder={t('ofUser')}
           maxLength={255}
           mr="auto"
           value={user}
-          onChange={(event) => setUser(event.currentTarget.value)}
+          onChange={setUser}
         />
         {mayUse && data && (
           <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setSubmitting(true)}>

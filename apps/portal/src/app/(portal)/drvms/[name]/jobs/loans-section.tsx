@@ -1,9 +1,9 @@
 'use client';
-import { Title } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { JobLoansQuery } from '@/graphql/jobs';
 import { ListTable } from '@/parts/list-table';
+import { Heading } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 const FIGURES = ['cpuHours', 'memoryGiBHours', 'currentMiB'] as const;
@@ -16,9 +16,7 @@ export default function LoansSection({ drvm }: { drvm: string }): ReactNode {
   if (loans.length === 0) return null;
   return (
     <>
-      <Title order={2} fz={18}>
-        {t('loans.title')}
-      </Title>
+      <Heading>{t('loans.title')}</Heading>
       <ListTable
         label={t('loans.title')}
         heads={[t('month'), t('loans.side'), ...FIGURES.map((name) => t(`loans.${name}`))]}

@@ -44,39 +44,37 @@ export default function ProjectsSection({
         <Note>{t('none')}</Note>
       ) : (
         <Table heads={[t('name'), t('members'), t('cpuHours'), t('gpuHours'), mayManage ? '' : null]}>
-          <tbody>
-            {projects.map((project) => (
-              <tr key={project.name}>
-                <th scope="row">{project.name}</th>
+          {projects.map((project) => (
+            <tr key={project.name}>
+              <th scope="row">{project.name}</th>
+              <td>
+                <Text size="sm" lineClamp={2}>
+                  {project.members.join(', ') || '–'}
+                </Text>
+              </td>
+              <Hours charged={project.chargedCpuHours} budget={project.cpuHours} />
+              <Hours charged={project.chargedGpuHours} budget={project.gpuHours} />
+              {mayManage && (
                 <td>
-                  <Text size="sm" lineClamp={2}>
-                    {project.members.join(', ') || '–'}
-                  </Text>
+                  <Group gap="xs" wrap="nowrap">
+                    <SmallButton
+                      aria-label={tConfirm('editThis', { name: project.name })}
+                      onClick={() => setEdited(project)}
+                    >
+                      {tConfirm('edit')}
+                    </SmallButton>
+                    <SmallButton
+                      variant="subtle"
+                      aria-label={t('removeThis', { name: project.name })}
+                      onClick={() => setRemoved(project.name)}
+                    >
+                      {t('remove')}
+                    </SmallButton>
+                  </Group>
                 </td>
-                <Hours charged={project.chargedCpuHours} budget={project.cpuHours} />
-                <Hours charged={project.chargedGpuHours} budget={project.gpuHours} />
-                {mayManage && (
-                  <td>
-                    <Group gap="xs" wrap="nowrap">
-                      <SmallButton
-                        aria-label={tConfirm('editThis', { name: project.name })}
-                        onClick={() => setEdited(project)}
-                      >
-                        {tConfirm('edit')}
-                      </SmallButton>
-                      <SmallButton
-                        variant="subtle"
-                        aria-label={t('removeThis', { name: project.name })}
-                        onClick={() => setRemoved(project.name)}
-                      >
-                        {t('remove')}
-                      </SmallButton>
-                    </Group>
-                  </td>
-                )}
-              </tr>
-            ))}
-          </tbody>
+              )}
+            </tr>
+          ))}
         </Table>
       )}
       {edited && (

@@ -1,5 +1,6 @@
 'use client';
 import { Button, Checkbox, Input, NativeSelect, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useRef, useState } from 'react';
 import { useMutation, useQuery } from 'urql';
@@ -36,7 +37,7 @@ export default function SubmitDialog({
   onClose: () => void;
 }): ReactNode {
   const t = useTranslations('jobs');
-  const [script, setScript] = useState(like?.script ?? '#!/bin/bash\n');
+  const [script, setScript] = useInputState(like?.script ?? '#!/bin/bash\n');
   const [file, setFile] = useState<{ name?: string; problem?: string }>({});
   const viewer = useViewer();
   const [{ data: listed }] = useQuery({ query: ProjectsQuery, variables: { drvm } });
@@ -92,7 +93,7 @@ export default function SubmitDialog({
           spellCheck={false}
           styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
           value={script}
-          onChange={(event) => setScript(event.currentTarget.value)}
+          onChange={setScript}
           required
           data-autofocus
         />

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Paper, Stack, Text, Title } from '@mantine/core';
+import { Button, Group, Paper, Stack, Text } from '@mantine/core';
 import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -11,6 +11,7 @@ import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { Heading } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import OutputPanel from '../output-panel';
@@ -113,9 +114,7 @@ function SavedOutput({ drvm, run, onDeleted }: OutputProps) {
     <Paper className="card" p="md" radius="md" component="section">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} fz={18}>
-            {title}
-          </Title>
+          <Heading>{title}</Heading>
           {data && <OutputActions drvm={drvm} run={run} onDeleted={onDeleted} />}
         </Group>
         <Text ff="monospace" size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>

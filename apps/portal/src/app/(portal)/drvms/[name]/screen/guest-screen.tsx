@@ -1,8 +1,9 @@
 'use client';
 import { NativeSelect, Skeleton } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
-import { type ReactNode, useState } from 'react';
+import { type ReactNode } from 'react';
 import { FoundDrvm } from '../found-drvm';
 
 const ScreenView = dynamic(() => import('./screen-view'), {
@@ -12,7 +13,7 @@ const ScreenView = dynamic(() => import('./screen-view'), {
 
 export function GuestScreen({ name, id }: { name: string; id: string | null }): ReactNode {
   const t = useTranslations('guests');
-  const [guest, setGuest] = useState('guest1');
+  const [guest, setGuest] = useInputState('guest1');
   return (
     <FoundDrvm name={name} id={id} tab="screen">
       {({ id: drvm, guests }) => (
@@ -22,7 +23,7 @@ export function GuestScreen({ name, id }: { name: string; id: string | null }): 
               aria-label={t('guest')}
               data={Array.from({ length: guests }, (_, nth) => `guest${nth + 1}`)}
               value={guest}
-              onChange={(event) => setGuest(event.currentTarget.value)}
+              onChange={setGuest}
             />
           )}
         </ScreenView>

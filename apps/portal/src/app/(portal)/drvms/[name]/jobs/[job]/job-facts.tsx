@@ -39,11 +39,9 @@ export function JobFacts({ job, report }: { job: Job; report: Report }): ReactNo
   return (
     <Section title={t('page.request')}>
       <Table isFacts>
-        <tbody>
-          {Object.entries(facts).map(([key, value]) =>
-            value ? <Fact key={key} name={t(key)} value={value} /> : null,
-          )}
-        </tbody>
+        {Object.entries(facts).map(([key, value]) =>
+          value ? <Fact key={key} name={t(key)} value={value} /> : null,
+        )}
       </Table>
     </Section>
   );
@@ -85,16 +83,14 @@ export function JobWait({ job, wait }: { job: Job; wait: NonNullable<Report['wai
               job.gpus > 0 ? t('page.freeGpus') : null,
             ]}
           >
-            <tbody>
-              {wait.free.map(({ node, cpus, memoryMiB, gpus }) => (
-                <tr key={node}>
-                  <th scope="row">{node}</th>
-                  <td className="numeric">{cpus}</td>
-                  <td className="numeric">{amount('memoryMiB', memoryMiB)}</td>
-                  {job.gpus > 0 && <td className="numeric">{gpus}</td>}
-                </tr>
-              ))}
-            </tbody>
+            {wait.free.map(({ node, cpus, memoryMiB, gpus }) => (
+              <tr key={node}>
+                <th scope="row">{node}</th>
+                <td className="numeric">{cpus}</td>
+                <td className="numeric">{amount('memoryMiB', memoryMiB)}</td>
+                {job.gpus > 0 && <td className="numeric">{gpus}</td>}
+              </tr>
+            ))}
           </Table>
         )}
       </Stack>
