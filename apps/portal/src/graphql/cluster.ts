@@ -1,13 +1,5 @@
 import { graphql } from './document';
-
-graphql(`
-  fragment AmountFields on Amounts {
-    cpu
-    memoryMiB
-    diskGiB
-    networkMbps
-  }
-`);
+import './fragments';
 
 graphql(`
   fragment ClusterFields on Node {

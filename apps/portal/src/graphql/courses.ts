@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 graphql(`
   fragment CourseFields on Course {
@@ -55,13 +56,7 @@ graphql(`
       isNewDrvm
       column
       error {
-        code
-        message
-        hint
-        texts {
-          message
-          hint
-        }
+        ...ErrorFields
       }
     }
     absent
@@ -114,14 +109,7 @@ export const CourseQuery = graphql(`
       drvmState
       invitation
       collection {
-        path
-        at
-        outcome
-        files
-        changed
-        leftOut
-        detail
-        detailText
+        ...CollectionFields
       }
     }
   }
@@ -143,13 +131,7 @@ export const HandOutsQuery = graphql(`
         drvm
         changed
         error {
-          code
-          message
-          hint
-          texts {
-            message
-            hint
-          }
+          ...ErrorFields
         }
       }
     }

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 graphql(`
   fragment DepartmentFields on Tenant {
@@ -13,9 +14,7 @@ graphql(`
       networkMbps
     }
     used {
-      cpu
-      memoryMiB
-      diskGiB
+      ...AmountFields
     }
   }
 `);

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 export const NodePowerQuery = graphql(`
   query NodePowerState($node: String!) {
@@ -187,10 +188,7 @@ export const PreviewDrainMutation = graphql(`
           user
         }
         outages {
-          kind
-          drvm
-          node
-          name
+          ...OutageFields
         }
         tasks {
           pid

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 graphql(`
   fragment OperationFields on Operation {
@@ -23,13 +24,7 @@ graphql(`
       errorText
     }
     error {
-      code
-      message
-      hint
-      texts {
-        message
-        hint
-      }
+      ...ErrorFields
     }
   }
 `);

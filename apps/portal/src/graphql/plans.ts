@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 graphql(`
   fragment PlanFields on ClusterPlan {
@@ -23,10 +24,7 @@ graphql(`
       pauseMs
       reason
       outages {
-        kind
-        drvm
-        node
-        name
+        ...OutageFields
       }
       why {
         code

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 graphql(`
   fragment QuotaRequestFields on QuotaRequest {
@@ -6,14 +7,10 @@ graphql(`
     tenant
     state
     more {
-      cpu
-      memoryMiB
-      diskGiB
+      ...AmountFields
     }
     granted {
-      cpu
-      memoryMiB
-      diskGiB
+      ...AmountFields
     }
     reason
     answer
@@ -53,14 +50,10 @@ export const ClusterRoomQuery = graphql(`
         id
         state
         capacity {
-          cpu
-          memoryMiB
-          diskGiB
+          ...AmountFields
         }
         allocated {
-          cpu
-          memoryMiB
-          diskGiB
+          ...AmountFields
         }
       }
     }

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 export const PlanResizeMutation = graphql(`
   mutation PlanResize($id: ID!, $input: ResizeDrvmInput!) {
@@ -12,10 +13,7 @@ export const PlanResizeMutation = graphql(`
         diskGiB
         reason
         outages {
-          kind
-          drvm
-          node
-          name
+          ...OutageFields
         }
         why {
           code

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 export const AssignmentsQuery = graphql(`
   query Assignments($course: ID!) {
@@ -28,14 +29,7 @@ export const SubmissionsQuery = graphql(`
         attachments
       }
       copy {
-        path
-        at
-        outcome
-        files
-        changed
-        leftOut
-        detail
-        detailText
+        ...CollectionFields
       }
     }
   }
@@ -94,14 +88,7 @@ export const ReceiptsQuery = graphql(`
       drvmId
       dueAt
       copy {
-        path
-        at
-        outcome
-        files
-        changed
-        leftOut
-        detail
-        detailText
+        ...CollectionFields
       }
       feedback {
         at

@@ -1,4 +1,5 @@
 import { graphql } from './document';
+import './fragments';
 
 graphql(`
   fragment SupposedClusterFields on SupposedCluster {
@@ -10,31 +11,21 @@ graphql(`
       state
       isNew
       capacity {
-        cpu
-        memoryMiB
-        diskGiB
+        ...AmountFields
       }
       allocated {
-        cpu
-        memoryMiB
-        diskGiB
+        ...AmountFields
       }
       used {
-        cpu
-        memoryMiB
-        diskGiB
+        ...AmountFields
       }
       slices {
         drvm
         allocated {
-          cpu
-          memoryMiB
-          diskGiB
+          ...AmountFields
         }
         used {
-          cpu
-          memoryMiB
-          diskGiB
+          ...AmountFields
         }
       }
     }

@@ -1,7 +1,7 @@
-import { Button } from '@mantine/core';
 import { IconAppWindow, IconCode, IconNotebook } from '@tabler/icons-react';
 import type { ApplicationJobInput } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
+import { ActionButton } from './buttons';
 
 export const APPLICATION_TITLES: Record<string, string> = { jupyterlab: 'JupyterLab', vscode: 'VS Code' };
 
@@ -25,14 +25,14 @@ export function ApplicationButton({
 }) {
   const Icon = ICONS.get(application) ?? IconAppWindow;
   return (
-    <Button
+    <ActionButton
+      icon={Icon}
       component="a"
       href={applicationHref(drvm, application)}
       target="_blank"
       rel="noopener"
-      leftSection={<Icon size={16} aria-hidden />}
     >
       {title ?? APPLICATION_TITLES[application] ?? application}
-    </Button>
+    </ActionButton>
   );
 }

@@ -1,11 +1,13 @@
 'use client';
 import { Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 import type { CombinedError } from 'urql';
 import { Dialog } from './dialog';
-import { Form, FormEnd } from './form';
+import { DialogButtons, Form } from './form';
 import { type FormValues, valuesOf } from './form-values';
 import { OperationLog } from './operation-log';
+import { Refusal } from './refusal';
 
 /** The callbacks that a dialog passes on to its `FormDialog`. */
 export interface DialogEnds {
@@ -27,6 +29,8 @@ export function FormDialog({
   what,
   does,
   isNarrow = false,
+  isDanger = false,
+  isDisabled,
   act,
   onClose,
   onDone,
@@ -34,15 +38,19 @@ export function FormDialog({
 }: {
   title: string;
   what?: ReactNode;
-  /** On the button that submits it. */
-  does: string;
+  /** On the button that submits it, in place of Save. */
+  does?: string;
   isNarrow?: boolean;
+  isDanger?: boolean;
+  /** While the fields are not complete. */
+  isDisabled?: boolean;
   act: (values: FormValues) => Promise<Outcome>;
   onClose: () => void;
   /** Called if the action succeeded, even if its result keeps the dialog open. */
   onDone?: () => void;
   children?: ReactNode;
 }): ReactNode {
+  const t = useTranslations('confirm');
   const [isSending, setSending] = useState(false);
   const [{ error, operationId, result }, setOutcome] = useState<Outcome>({});
   const submit = async (form: HTMLFormElement): Promise<void> => {
@@ -67,7 +75,16 @@ export function FormDialog({
         <Form onSubmit={submit}>
           {what && <Text size="sm">{what}</Text>}
           {children}
-          <FormEnd error={error ?? undefined} does={does} isSending={isSending} onClose={onClose} />
+          <Refusal error={error ?? undefined} />
+          <DialogButtons
+            onClose={onClose}
+            type="submit"
+            color={isDanger ? 'red' : undefined}
+            loading={isSending}
+            disabled={isDisabled}
+          >
+            {does ?? t('save')}
+          </DialogButtons>
         </Form>
       )}
     </Dialog>

@@ -9,7 +9,7 @@ import { Awaited } from './awaited';
 import { errorCode } from './errors';
 import { ChartLegend, HistoryChart, type Mark } from './history-chart';
 import { Section } from './section';
-import { Detail } from './small';
+import { Detail, Strong } from './small';
 import { Table } from './table';
 import { usePolledQuery } from './use-polled-query';
 
@@ -137,9 +137,7 @@ function OneMetric({
   const inTable = times.map((_, position) => position).filter((position) => position % ROW_STEPS === 0);
   return (
     <div>
-      <Text fw={600} size="sm">
-        {t(`metrics.${metric}`)}
-      </Text>
+      <Strong>{t(`metrics.${metric}`)}</Strong>
       <ChartLegend labels={series.map(({ node, points }) => `${node} ${amount(metric, last(points))}`)} />
       <HistoryChart
         label={t('chart', { metric: t(`metrics.${metric}`), period, words })}

@@ -1,5 +1,6 @@
-import { Button, Group } from '@mantine/core';
+import { Group } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
+import { ActionButton } from './buttons';
 import { Heading } from './small';
 
 /** Above a list of a screen: what it is of, and the button that adds to it, for who may. */
@@ -16,9 +17,9 @@ export function ListHead({
     <Group justify="space-between">
       <Heading>{title}</Heading>
       {onCreate && (
-        <Button size="xs" variant="light" leftSection={<IconPlus size={16} aria-hidden />} onClick={onCreate}>
+        <ActionButton icon={IconPlus} size="xs" variant="light" onClick={onCreate}>
           {create}
-        </Button>
+        </ActionButton>
       )}
     </Group>
   );

@@ -1,7 +1,7 @@
 'use client';
 import { Badge } from '@mantine/core';
-import { useFormatter, useTranslations } from 'next-intl';
-import { useEffect, useState, useSyncExternalStore } from 'react';
+import { useFormatter, useNow, useTranslations } from 'next-intl';
+import { useSyncExternalStore } from 'react';
 import { liveState } from '@/graphql/connection';
 
 /** Whether what is on the page is live; if not, how old it is. */
@@ -9,11 +9,7 @@ export function LiveBadge({ updatedAt }: { updatedAt: Date | null }) {
   const t = useTranslations('live');
   const format = useFormatter();
   const state = useSyncExternalStore(liveState.subscribe, liveState.get, () => 'connecting' as const);
-  const [now, setNow] = useState(() => new Date());
-  useEffect(() => {
-    const timer = setInterval(() => setNow(new Date()), 1_000);
-    return () => clearInterval(timer);
-  }, []);
+  const now = useNow({ updateInterval: 1_000 });
   if (state === 'live') {
     return (
       <Badge variant="dot" color="teal" tt="none" aria-live="off">

@@ -1,9 +1,10 @@
 'use client';
-import { Paper, SimpleGrid, Text } from '@mantine/core';
+import { Paper, SimpleGrid } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { METRICS, type Metric } from './amounts';
 import { Meter } from './meter';
+import { Strong } from './small';
 
 type Sums = Record<Metric, number>;
 
@@ -22,9 +23,7 @@ export function MetricMeters({
     <SimpleGrid cols={{ base: 1, sm: 3 }}>
       {METRICS.map((metric) => (
         <Paper key={metric} className="card" p="md" radius="md">
-          <Text fw={600} size="sm" mb={6}>
-            {t(`metrics.${metric}`)}
-          </Text>
+          <Strong mb={6}>{t(`metrics.${metric}`)}</Strong>
           <Meter
             metric={metric}
             label={t('usedAllocatedTotal')}

@@ -11,6 +11,7 @@ import { ErrorText } from './error-text';
 import { toApiError } from './errors';
 import { OperationActions } from './operation-actions';
 import { Refusal } from './refusal';
+import { Strong } from './small';
 import { StateBadge } from './state-badge';
 import { useMoment } from './use-moment';
 
@@ -72,9 +73,9 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
       <Stack gap="xs">
         <Group justify="space-between">
           <Group gap="sm">
-            <Text fw={600} size="sm">
+            <Strong>
               {t.has(`kinds.${operation.kind}`) ? t(`kinds.${operation.kind}`) : operation.kind}
-            </Text>
+            </Strong>
             <StateBadge state={operation.state} />
           </Group>
           <OperationActions operation={operation} />

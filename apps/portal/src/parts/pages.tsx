@@ -1,5 +1,6 @@
-import { Button, Group, Text } from '@mantine/core';
+import { Button, Group, type GroupProps, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
+import { type ReactNode } from 'react';
 
 /** Which of those found are shown, and the way to the others. */
 export function Pages({
@@ -26,24 +27,29 @@ export function Pages({
       <Text size="sm" c="dimmed" role="status">
         {t('range', { first: Math.min(before + 1, found), last: before + shown, found })}
       </Text>
-      <Group gap="xs">
-        <Button
-          size="xs"
-          variant="default"
-          disabled={after === 0}
-          onClick={() => onAfter(Math.max(0, after - size))}
-        >
-          {t('before')}
-        </Button>
-        <Button
-          size="xs"
-          variant="default"
-          disabled={after + size >= found}
-          onClick={() => onAfter(after + size)}
-        >
-          {t('after')}
-        </Button>
-      </Group>
+      <PageButtons
+        onBefore={after > 0 && (() => onAfter(Math.max(0, after - size)))}
+        onAfter={after + size < found && (() => onAfter(after + size))}
+      />
+    </Group>
+  );
+}
+
+/** To the previous page and the next. A button is disabled while its handler is false. */
+export function PageButtons({
+  onBefore,
+  onAfter,
+  ...group
+}: GroupProps & Record<'onBefore' | 'onAfter', (() => void) | false>): ReactNode {
+  const t = useTranslations('pages');
+  return (
+    <Group gap="xs" {...group}>
+      <Button size="xs" variant="default" disabled={!onBefore} onClick={onBefore || undefined}>
+        {t('before')}
+      </Button>
+      <Button size="xs" variant="default" disabled={!onAfter} onClick={onAfter || undefined}>
+        {t('after')}
+      </Button>
     </Group>
   );
 }

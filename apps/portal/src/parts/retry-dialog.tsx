@@ -1,5 +1,5 @@
 'use client';
-import { Stack, Text } from '@mantine/core';
+import { Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useMutation } from 'urql';
@@ -8,6 +8,7 @@ import { OperationDrainsQuery, RetryOperationMutation } from '@/graphql/operatio
 import { Awaited } from './awaited';
 import { ConfirmDialog } from './confirm-dialog';
 import { DrainPreview } from './drain-preview';
+import { Strong } from './small';
 import { useMoment } from './use-moment';
 import { usePolledQuery } from './use-polled-query';
 
@@ -44,9 +45,7 @@ export function RetryDialog({
       {!data && <Awaited error={error} onRetry={refresh} height={80} />}
       {drains.map(({ node, saveJobs, suspend }) => (
         <Stack key={node} gap="xs">
-          <Text size="sm" fw={600}>
-            {t('retryDrains', { node })}
-          </Text>
+          <Strong>{t('retryDrains', { node })}</Strong>
           <DrainPreview node={node} saveJobs={saveJobs} suspend={suspend} />
         </Stack>
       ))}

@@ -1,6 +1,6 @@
 import { UnstyledButton } from '@mantine/core';
 import { IconDots } from '@tabler/icons-react';
-import type { ReactNode } from 'react';
+import type { ComponentProps, ReactNode } from 'react';
 import { Menu } from './menu';
 import classes from './row-menu.module.css';
 
@@ -17,5 +17,14 @@ export function RowMenu({ label, children }: { label: string; children: ReactNod
     >
       {children}
     </Menu>
+  );
+}
+
+/** A `RowMenu` in a cell of its own. */
+export function MenuCell(menu: ComponentProps<typeof RowMenu>): ReactNode {
+  return (
+    <td>
+      <RowMenu {...menu} />
+    </td>
   );
 }

@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import { useMutation } from 'urql';
 import { EndSessionMutation, EndSessionsMutation, SessionsQuery } from '@/graphql/account';
 import { Awaited } from './awaited';
+import { DangerButton } from './buttons';
 import { Refusal } from './refusal';
 import { Table } from './table';
 import { Tag } from './tag';
@@ -54,15 +55,12 @@ export function SessionList({ user }: { user: string }) {
               {isCurrent ? (
                 <Tag color="teal">{t('current')}</Tag>
               ) : (
-                <Button
-                  size="compact-xs"
-                  variant="subtle"
-                  color="red"
+                <DangerButton
                   onClick={() => end({ user, id }).then(refresh)}
-                  aria-label={t('endThis', { started: moment(createdAt) })}
+                  label={t('endThis', { started: moment(createdAt) })}
                 >
                   {t('end')}
-                </Button>
+                </DangerButton>
               )}
             </td>
           </tr>

@@ -23,6 +23,11 @@ export function Detail(props: TextProps & ElementProps<'p', keyof TextProps>): R
   return <Text size="xs" c="dimmed" {...props} />;
 }
 
+/** A line in bold. */
+export function Strong(props: TextProps & ElementProps<'p', keyof TextProps>): ReactNode {
+  return <Text size="sm" fw={600} {...props} />;
+}
+
 /** The title of a part of a screen. */
 export function Heading(props: TitleProps): ReactNode {
   return <Title order={2} fz={18} {...props} />;

@@ -1,7 +1,7 @@
+import { useWindowEvent } from '@mantine/hooks';
 import { type DOMAttributes, type SyntheticEvent, useEffect, useEffectEvent, useState } from 'react';
 import { HISTORY_MOVE } from './history-move';
 import { LEAVE } from './leave';
-import { useLeaveWarning } from './use-leave-warning';
 
 type Field = HTMLInputElement | HTMLTextAreaElement;
 
@@ -35,7 +35,7 @@ export function useUnsavedText(
     for (const [field] of fields)
       if (field.form === target) fields.set(field, { first: field.value, isEdited: false });
   };
-  useLeaveWarning(hasUnsaved);
+  useWindowEvent('beforeunload', (event) => hasUnsaved() && event.preventDefault());
   useNavigationGuard(hasUnsaved, onLeave);
   return {
     hasUnsaved,

@@ -7,7 +7,7 @@ import { ErrorText } from '@/parts/error-text';
 import Link from '@/parts/link';
 import { OperationActions } from '@/parts/operation-actions';
 import type { RetriedOperation } from '@/parts/retry-dialog';
-import { Detail } from '@/parts/small';
+import { Detail, Strong } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -40,11 +40,11 @@ export default function OperationsPanel({
         {data.operations.nodes.map((operation) => (
           <li key={operation.id}>
             <Group justify="space-between" gap="xs" wrap="nowrap">
-              <Text size="sm" fw={600}>
+              <Strong>
                 {tOperation.has(`kinds.${operation.kind}`)
                   ? tOperation(`kinds.${operation.kind}`)
                   : operation.kind}
-              </Text>
+              </Strong>
               <StateBadge state={operation.state} size="xs" />
             </Group>
             <Group justify="space-between" gap="xs" wrap="nowrap">

@@ -1,11 +1,12 @@
 'use client';
-import { Button, Text } from '@mantine/core';
+import { Button } from '@mantine/core';
 import { IconEye } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useEffect } from 'react';
 import { useMutation } from 'urql';
 import { leaveFor } from '@/graphql/addresses';
 import { EndViewAsMutation } from '@/graphql/session';
+import { Strong } from '@/parts/small';
 import { useViewer } from '@/session/session';
 import classes from './view-as-banner.module.css';
 
@@ -27,9 +28,7 @@ export function ViewAsBanner() {
   return (
     <div className={classes.banner} role="status">
       <IconEye size={18} aria-hidden />
-      <Text size="sm" fw={600} className={classes.words}>
-        {t('banner', { name: viewed ?? tenant ?? '', until })}
-      </Text>
+      <Strong className={classes.words}>{t('banner', { name: viewed ?? tenant ?? '', until })}</Strong>
       <Button
         size="compact-sm"
         variant="white"

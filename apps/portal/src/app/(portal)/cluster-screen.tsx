@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, SegmentedControl, Skeleton, Stack, TextInput } from '@mantine/core';
+import { Group, SegmentedControl, Skeleton, Stack, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
@@ -7,6 +7,7 @@ import { useTranslations } from 'next-intl';
 import { useDeferredValue, useState } from 'react';
 import { METRICS } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { LiveBadge } from '@/parts/live-badge';
 import { MetricMeters } from '@/parts/metric-meters';
@@ -59,13 +60,9 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
   const [isEnrolling, setEnrolling] = useState(false);
   const isKiosk = useKiosk();
   const addNode = viewer.role === 'supra-admin' && !isKiosk && (
-    <Button
-      variant="default"
-      leftSection={<IconPlus size={16} aria-hidden />}
-      onClick={() => setEnrolling(true)}
-    >
+    <ActionButton icon={IconPlus} variant="default" onClick={() => setEnrolling(true)}>
       {t('addNode')}
-    </Button>
+    </ActionButton>
   );
   const enrolling = isEnrolling && <EnrolDialog onClose={() => setEnrolling(false)} />;
 

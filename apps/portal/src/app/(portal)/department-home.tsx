@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Group, Paper, SimpleGrid, Stack, Text } from '@mantine/core';
+import { Anchor, Group, Paper, SimpleGrid, Stack } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { DrvmsQuery as QueryData } from '@/gen/graphql';
 import { FiringAlertsQuery } from '@/graphql/alerts';
@@ -12,7 +12,7 @@ import { byName } from '@/parts/by-name';
 import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { Meter } from '@/parts/meter';
-import { Detail } from '@/parts/small';
+import { Detail, Strong } from '@/parts/small';
 import { Sparkline } from '@/parts/sparkline';
 import { StateBadge } from '@/parts/state-badge';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -41,9 +41,7 @@ export default function DepartmentHome({ used }: { used: Record<Metric, number> 
           const held = department?.used[metric] ?? 0;
           return (
             <Paper key={metric} className="card" p="md" radius="md">
-              <Text fw={600} size="sm" mb={6}>
-                {tCluster(`metrics.${metric}`)}
-              </Text>
+              <Strong mb={6}>{tCluster(`metrics.${metric}`)}</Strong>
               <Meter
                 metric={metric}
                 label={t(quota === null ? 'usedHeld' : 'usedHeldQuota')}

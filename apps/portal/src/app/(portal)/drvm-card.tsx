@@ -9,12 +9,13 @@ import { StartDrvmMutation, StopDrvmMutation } from '@/graphql/drvm';
 import { SshQuery } from '@/graphql/interactive';
 import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
+import { ActionButton, TextButton } from '@/parts/buttons';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { OperationProgress } from '@/parts/operation-progress';
 import { Refusal } from '@/parts/refusal';
-import { Heading, Note } from '@/parts/small';
+import { Heading, Note, Strong } from '@/parts/small';
 import { SshCommand } from '@/parts/ssh-command';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
@@ -86,9 +87,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             {expiresAt ? t(hasExpired ? 'expired' : 'expires', { at: date(expiresAt) }) : t('noExpiry')}
           </Text>
           {drvm.detail && (state === 'degraded' || state === 'failed') && (
-            <Text size="sm" fw={600}>
-              {translate(drvm.detailText ?? drvm.detail)}
-            </Text>
+            <Strong>{translate(drvm.detailText ?? drvm.detail)}</Strong>
           )}
           {typeof drvm.usedDiskMiB === 'number' && (
             <Text size="sm">
@@ -103,9 +102,9 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             </Text>
           )}
           {drvm.assignments.map((assignment) => (
-            <Text key={assignment.name} size="sm" fw={600}>
+            <Strong key={assignment.name}>
               {t('due', { name: assignment.name, path: assignment.path, at: date(assignment.dueAt) })}
-            </Text>
+            </Strong>
           ))}
           {state === 'stopped' && !mayStart && !startsOnUse && (
             <Text size="sm">{t(hasExpired ? 'askToExtend' : 'askToStart')}</Text>
@@ -136,13 +135,9 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
         <Group gap="xs" mt="auto" style={{ columnGap: 'var(--mantine-spacing-md)' }}>
           {application && <ApplicationButton drvm={id} application={application} />}
           {offersStart && !application && (
-            <Button
-              leftSection={<IconPower size={16} aria-hidden />}
-              loading={started.fetching}
-              onClick={begin}
-            >
+            <ActionButton icon={IconPower} loading={started.fetching} onClick={begin}>
               {startLabel}
-            </Button>
+            </ActionButton>
           )}
           {mainLink && (
             <Button component={Link} href={mainLink.href}>
@@ -167,14 +162,14 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             </Anchor>
           ))}
           {offersStart && application && (
-            <Anchor component="button" type="button" size="sm" py={4} onClick={begin}>
+            <TextButton size="sm" py={4} onClick={begin}>
               {startLabel}
-            </Anchor>
+            </TextButton>
           )}
           {(isUp || drvm.suspended) && allows(access, 'manage') && (
-            <Anchor component="button" type="button" size="sm" py={4} onClick={() => setAsked('stop')}>
+            <TextButton size="sm" py={4} onClick={() => setAsked('stop')}>
               {t('stop')}
-            </Anchor>
+            </TextButton>
           )}
         </Group>
       </Stack>

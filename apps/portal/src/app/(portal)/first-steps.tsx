@@ -1,5 +1,5 @@
 'use client';
-import { Button, CloseButton, Group, Paper, Text } from '@mantine/core';
+import { Button, CloseButton, Group, Paper } from '@mantine/core';
 import { IconCircleCheck, IconCircleDashed } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
@@ -7,7 +7,7 @@ import type { ClusterFieldsFragment } from '@/gen/graphql';
 import { FIRST_STEPS_COOKIE, remember } from '@/parts/cookies';
 import Link from '@/parts/link';
 import { drvmHref } from '@/parts/links';
-import { Heading, Note } from '@/parts/small';
+import { Heading, Note, Strong } from '@/parts/small';
 import { mayManageDrvms, mayRunPrograms, useViewer } from '@/session/session';
 
 /** From nothing to a running program of one's own: what is to be done next, until it is done or put aside. */
@@ -52,9 +52,9 @@ export function FirstSteps({
             <Group key={key} component="li" gap="sm" wrap="nowrap" align="flex-start" mb="xs">
               <Icon size={20} aria-hidden style={{ flex: 'none', marginTop: 2 }} />
               <div>
-                <Text size="sm" fw={600}>
+                <Strong>
                   {t(`${key}.title`)} {isDone && `· ${t('done')}`}
-                </Text>
+                </Strong>
                 <Note>{t(`${key}.${key === 'create' && href === null ? 'whoElse' : 'what'}`)}</Note>
                 {key === next?.key && href && (
                   <Button component={Link} href={href} size="xs" mt={6}>

@@ -9,6 +9,7 @@ import { HomeQuery } from '@/graphql/home';
 import { CourseQuotasQuery } from '@/graphql/teaching';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
 import { ScreenHead } from '@/parts/screen-head';
@@ -46,9 +47,9 @@ export default function MemberHome() {
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={quota ? t('quota', { amounts: quota.join(' · ') }) : undefined}>
         {templates.length > 0 && (
-          <Button leftSection={<IconPlus size={18} aria-hidden />} onClick={() => setCreating(true)}>
+          <ActionButton icon={IconPlus} iconSize={18} onClick={() => setCreating(true)}>
             {t('create')}
-          </Button>
+          </ActionButton>
         )}
       </ScreenHead>
       {error && <Trouble error={error} />}

@@ -8,7 +8,7 @@ import { failureOf } from '@/graphql/operation-failure';
 import { Dialog } from '../dialog';
 import type { ApiError } from '../errors';
 import { DialogButtons, Form } from '../form';
-import { Detail } from '../small';
+import { Detail, Strong } from '../small';
 import { Table } from '../table';
 import { useErrorWords } from '../use-error-words';
 import { type Begun, type BulkProgress, runBulk } from './run-bulk';
@@ -69,9 +69,7 @@ export function BulkDialog<Item extends { id: string; name: string }>({
     return (
       <Dialog title={title(items.length)} onClose={close} size="lg">
         <Form onSubmit={() => isConfirmed && run(items)}>
-          <Text size="sm" fw={600}>
-            {t('names', { names: names.join(', '), more: items.length - names.length })}
-          </Text>
+          <Strong>{t('names', { names: names.join(', '), more: items.length - names.length })}</Strong>
           <Text size="sm">{what}</Text>
           {children}
           {isIrreversible && (

@@ -5,6 +5,7 @@ import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
+import { DangerButton } from '@/parts/buttons';
 import { Form } from '@/parts/form';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Refusal } from '@/parts/refusal';
@@ -47,15 +48,9 @@ export function SshKeysPanel() {
                 <td>{fingerprint}</td>
                 <td className="numeric">{lastUsedAt ? moment(lastUsedAt) : tAccount('never')}</td>
                 <td>
-                  <Button
-                    size="compact-xs"
-                    variant="subtle"
-                    color="red"
-                    aria-label={t('removeThis', { name })}
-                    onClick={() => setRemoved({ id, name })}
-                  >
+                  <DangerButton label={t('removeThis', { name })} onClick={() => setRemoved({ id, name })}>
                     {t('remove')}
-                  </Button>
+                  </DangerButton>
                 </td>
               </tr>
             ))}

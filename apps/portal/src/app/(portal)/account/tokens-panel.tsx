@@ -1,5 +1,5 @@
 'use client';
-import { Button, Text } from '@mantine/core';
+import { Text } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -8,6 +8,7 @@ import { useMutation } from 'urql';
 import type { TokensQuery as QueryData } from '@/gen/graphql';
 import { RevokeTokenMutation, TokensQuery } from '@/graphql/account';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton, DangerButton } from '@/parts/buttons';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Section } from '@/parts/section';
 import { Table } from '@/parts/table';
@@ -36,9 +37,9 @@ export function TokensPanel() {
       title={t('tokens')}
       aside={
         mayMake && (
-          <Button size="xs" leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setMaking(true)}>
+          <ActionButton icon={IconPlus} size="xs" onClick={() => setMaking(true)}>
             {t('newToken')}
-          </Button>
+          </ActionButton>
         )
       }
     >
@@ -63,15 +64,12 @@ export function TokensPanel() {
               <td className="numeric">{token.expiresAt ? moment(token.expiresAt) : t('noEnd')}</td>
               {mayMake && (
                 <td>
-                  <Button
-                    size="compact-xs"
-                    variant="subtle"
-                    color="red"
+                  <DangerButton
                     onClick={() => setRevoked(token)}
-                    aria-label={t('revokeThis', { name: token.name })}
+                    label={t('revokeThis', { name: token.name })}
                   >
                     {t('revoke')}
-                  </Button>
+                  </DangerButton>
                 </td>
               )}
             </tr>

@@ -5,6 +5,7 @@ import { useTranslations } from 'next-intl';
 import { type ReactNode, useEffect, useMemo, useState, useTransition } from 'react';
 import { type TypedDocumentNode, useClient } from 'urql';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { ListTable } from '@/parts/list-table';
 import { notifyFailure } from '@/parts/notify';
@@ -125,14 +126,15 @@ export function LogList<Row extends { id: string }>({
           maw={480}
           type="search"
         />
-        <Button
+        <ActionButton
+          icon={IconDownload}
+          iconSize={18}
           variant="default"
-          leftSection={<IconDownload size={18} aria-hidden />}
           loading={isExporting}
           onClick={() => startExport(exportAll)}
         >
           {t('export')}
-        </Button>
+        </ActionButton>
       </Group>
       {shown.length === 0 ? (
         <Empty title={t('none')} hint={filter ? t('noneHintFilter') : hints.none} />

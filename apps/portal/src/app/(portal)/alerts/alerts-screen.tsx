@@ -1,18 +1,19 @@
 'use client';
-import { Button, Group, Stack, Tabs, Text } from '@mantine/core';
+import { Group, Stack, Tabs, Text } from '@mantine/core';
 import { IconAdjustmentsHorizontal, IconBell, IconBellOff } from '@tabler/icons-react';
 import { useFormatter, useNow, useTranslations } from 'next-intl';
 import { useMutation } from 'urql';
 import type { AlertsQuery as Alerts } from '@/gen/graphql';
 import { AlertsQuery, SilenceAlertMutation } from '@/graphql/alerts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
 import { ListTable } from '@/parts/list-table';
 import { Menu, MenuItem } from '@/parts/menu';
 import { notifyOutcome } from '@/parts/notify';
 import { ScreenHead } from '@/parts/screen-head';
-import { Detail } from '@/parts/small';
+import { Detail, Strong } from '@/parts/small';
 import { SubjectLink } from '@/parts/subject-link';
 import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
@@ -48,14 +49,14 @@ export function AlertsScreen() {
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')}>
-        <Button
+        <ActionButton
+          icon={IconAdjustmentsHorizontal}
           component={Link}
           href="/alerts/rules"
           variant="default"
-          leftSection={<IconAdjustmentsHorizontal size={16} aria-hidden />}
         >
           {t('toRules')}
-        </Button>
+        </ActionButton>
       </ScreenHead>
       {role === 'supra-admin' && <RecoveryHold />}
       <Tabs value={state} onChange={(value) => choose({ state: value === STATES[0] ? null : value })}>
@@ -134,9 +135,7 @@ function AlertTable({ alerts, onChanged }: { alerts: Alert[]; onChanged: () => v
               </Tag>
             </td>
             <td>
-              <Text size="sm" fw={600}>
-                {alert.rule}
-              </Text>
+              <Strong>{alert.rule}</Strong>
               <Detail>{metricWords(alert.metric)}</Detail>
             </td>
             <td>
@@ -158,29 +157,31 @@ function AlertTable({ alerts, onChanged }: { alerts: Alert[]; onChanged: () => v
                 {alert.state === 'resolved' ? null : isSilent && alert.silencedUntil ? (
                   <Group gap="xs" wrap="nowrap">
                     <Text size="xs">{t('silentUntil', { at: moment(alert.silencedUntil) })}</Text>
-                    <Button
+                    <ActionButton
+                      icon={IconBell}
+                      iconSize={14}
                       size="compact-xs"
                       variant="light"
-                      leftSection={<IconBell size={14} aria-hidden />}
                       onClick={() => set(alert, 0)}
                       aria-label={t('hearThis', { what: `${alert.rule} · ${alert.subject}` })}
                     >
                       {t('hear')}
-                    </Button>
+                    </ActionButton>
                   </Group>
                 ) : (
                   <Menu
                     label={t('silence')}
                     target={(props) => (
-                      <Button
+                      <ActionButton
+                        icon={IconBellOff}
+                        iconSize={14}
                         size="compact-xs"
                         variant="light"
-                        leftSection={<IconBellOff size={14} aria-hidden />}
                         aria-label={t('silenceThis', { what: `${alert.rule} · ${alert.subject}` })}
                         {...props}
                       >
                         {t('silence')}
-                      </Button>
+                      </ActionButton>
                     )}
                   >
                     {SILENCES.map(({ key, seconds }) => (

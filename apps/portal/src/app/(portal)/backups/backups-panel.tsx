@@ -20,7 +20,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { Detail, Note } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
@@ -171,23 +171,21 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
         </Detail>
       </td>
       {onAction && (
-        <td>
-          <RowMenu label={t('actionsOf', { name: `${name}, ${moment(createdAt)}` })}>
-            {actions.map((action) => {
-              const Icon = ICONS[action];
-              return (
-                <MenuItem
-                  key={action}
-                  isDanger={action === 'delete'}
-                  icon={Icon}
-                  onClick={() => onAction(action)}
-                >
-                  {t(action)}
-                </MenuItem>
-              );
-            })}
-          </RowMenu>
-        </td>
+        <MenuCell label={t('actionsOf', { name: `${name}, ${moment(createdAt)}` })}>
+          {actions.map((action) => {
+            const Icon = ICONS[action];
+            return (
+              <MenuItem
+                key={action}
+                isDanger={action === 'delete'}
+                icon={Icon}
+                onClick={() => onAction(action)}
+              >
+                {t(action)}
+              </MenuItem>
+            );
+          })}
+        </MenuCell>
       )}
     </tr>
   );

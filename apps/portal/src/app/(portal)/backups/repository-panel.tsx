@@ -1,5 +1,5 @@
 'use client';
-import { Button, SimpleGrid, Text } from '@mantine/core';
+import { SimpleGrid, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -7,7 +7,7 @@ import { BackupRepositoryQuery, SetBackupRepositoryMutation } from '@/graphql/ba
 import { SetSettingMutation, SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
 import { Section } from '@/parts/section';
-import { Note } from '@/parts/small';
+import { Note, SmallButton } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -43,9 +43,7 @@ export function RepositoryPanel() {
   ) as Record<string, string> | null;
   const editButton = (part: NonNullable<typeof edited>) =>
     role === 'supra-admin' && (
-      <Button size="compact-sm" variant="light" onClick={() => setEdited(part)}>
-        {t(`change.${part}`)}
-      </Button>
+      <SmallButton onClick={() => setEdited(part)}>{t(`change.${part}`)}</SmallButton>
     );
   const saveSchedule = ({ cron, timeZone, ...counts }: Record<string, string>) => {
     const retention = Object.fromEntries(

@@ -5,6 +5,7 @@ import type { ReactNode } from 'react';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CourseQuotasQuery, SetCourseQuotaMutation } from '@/graphql/teaching';
+import { EditButton } from '@/parts/buttons';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { Section } from '@/parts/section';
 import { Note, SmallButton } from '@/parts/small';
@@ -12,7 +13,6 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 
 export default function CourseQuotasPanel(): ReactNode {
   const t = useTranslations('courses.quotas');
-  const tConfirm = useTranslations('confirm');
   const { data, refresh } = usePolledQuery({ query: CourseQuotasQuery });
   const [, save] = useMutation(SetCourseQuotaMutation);
   const [edited, setEdited] = useState<{ user?: string; drvms?: number }>();
@@ -22,18 +22,12 @@ export default function CourseQuotasPanel(): ReactNode {
       {data?.courseQuotas.map((quota) => (
         <Group key={quota.user} gap="xs" mt="xs">
           <Text size="sm">{t('row', quota)}</Text>
-          <SmallButton
-            aria-label={tConfirm('editThis', { name: quota.user })}
-            onClick={() => setEdited(quota)}
-          >
-            {tConfirm('edit')}
-          </SmallButton>
+          <EditButton name={quota.user} onClick={() => setEdited(quota)} />
         </Group>
       ))}
       {edited && (
         <FormDialog
           title={t('title')}
-          does={tConfirm('save')}
           act={({ text, number }) => save({ user: text('user'), drvms: number('drvms') })}
           onClose={() => {
             setEdited(undefined);

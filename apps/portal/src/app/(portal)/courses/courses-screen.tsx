@@ -1,11 +1,12 @@
 'use client';
-import { Anchor, Button, Stack } from '@mantine/core';
+import { Anchor, Stack } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { CoursesQuery as QueryData } from '@/gen/graphql';
 import { CoursesQuery } from '@/graphql/courses';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
@@ -35,9 +36,9 @@ export function CoursesScreen() {
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')}>
         {mayManage && (
-          <Button component={Link} href="/courses/new" leftSection={<IconPlus size={18} aria-hidden />}>
+          <ActionButton icon={IconPlus} iconSize={18} component={Link} href="/courses/new">
             {t('create')}
-          </Button>
+          </ActionButton>
         )}
       </ScreenHead>
       {error && <Trouble error={error} />}

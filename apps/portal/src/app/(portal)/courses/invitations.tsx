@@ -1,8 +1,9 @@
-import { Alert, Button, NativeSelect, Stack, Text } from '@mantine/core';
+import { Alert, NativeSelect, Stack, Text } from '@mantine/core';
 import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useEffect } from 'react';
 import type { InvitationFieldsFragment } from '@/gen/graphql';
+import { ActionButton } from '@/parts/buttons';
 import { saveCsv } from '@/parts/save-csv';
 import { useMoment } from '@/parts/use-moment';
 
@@ -56,9 +57,9 @@ export function Invitations({
         </Text>
         {notInvited}
         {csv && (
-          <Button leftSection={<IconDownload size={18} aria-hidden />} onClick={() => saveCsv(csv, fileName)}>
+          <ActionButton icon={IconDownload} iconSize={18} onClick={() => saveCsv(csv, fileName)}>
             {t('download')}
-          </Button>
+          </ActionButton>
         )}
       </Stack>
     </Alert>

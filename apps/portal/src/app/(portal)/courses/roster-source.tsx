@@ -1,7 +1,8 @@
-import { Anchor, Group, NativeSelect, SimpleGrid, Stack, Textarea } from '@mantine/core';
+import { Group, NativeSelect, SimpleGrid, Stack, Textarea } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { CombinedError } from 'urql';
+import { TextButton } from '@/parts/buttons';
 import { TableDrop, TableFile } from '@/parts/import/table-drop';
 import { toApiError } from '../../../parts/errors';
 
@@ -59,19 +60,13 @@ export function RosterSource({
         <TableDrop file={file} hint={hint} onFile={onFile} />
       )}
       <Group>
-        <Anchor component="button" type="button" size="sm" py={2} onClick={toggle}>
+        <TextButton size="sm" py={2} onClick={toggle}>
           {t(isPasting ? 'useFile' : 'paste')}
-        </Anchor>
+        </TextButton>
         {file && choices.length > 0 && !isChoosing && (
-          <Anchor
-            component="button"
-            type="button"
-            size="sm"
-            py={2}
-            onClick={() => onFile({ ...file, columns: {} })}
-          >
+          <TextButton size="sm" py={2} onClick={() => onFile({ ...file, columns: {} })}>
             {t('choose')}
-          </Anchor>
+          </TextButton>
         )}
       </Group>
       {file && isChoosing && (

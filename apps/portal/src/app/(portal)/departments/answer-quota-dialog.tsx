@@ -12,9 +12,11 @@ import {
 } from '@/graphql/quota-requests';
 import { METRICS, type Metric, useAmounts } from '@/parts/amounts';
 import { Dialog } from '@/parts/dialog';
+import { type DialogEnds } from '@/parts/form-dialog';
 import { notifyDone } from '@/parts/notify';
 import { Refusal } from '@/parts/refusal';
 import { ScrollBox } from '@/parts/scroll-box';
+import { Strong } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { AmountFields, amountsOf, type TypedAmounts } from './amount-fields';
 
@@ -35,11 +37,9 @@ export default function AnswerQuotaDialog({
   department,
   onClose,
   onDone,
-}: {
+}: DialogEnds & {
   request: QuotaRequestFieldsFragment;
   department: DepartmentFieldsFragment | undefined;
-  onClose: () => void;
-  onDone: () => void;
 }) {
   const t = useTranslations('quotaRequests');
   const tMetrics = useTranslations('cluster.metrics');
@@ -84,9 +84,7 @@ export default function AnswerQuotaDialog({
             {row(t('clusterFree'), (metric) => (up ? amount(metric, free(metric) ?? 0) : '…'))}
           </Table>
         </ScrollBox>
-        <Text size="sm" fw={600}>
-          {t('grant')}
-        </Text>
+        <Strong>{t('grant')}</Strong>
         <AmountFields typed={typed} onType={setTyped} most={request.more} />
         <Textarea
           label={t('answer')}

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack, Text } from '@mantine/core';
+import { Group, Stack, Text } from '@mantine/core';
 import { IconPencil, IconPlus, IconShield, IconTrash } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -9,6 +9,7 @@ import type { DepartmentFieldsFragment, PeopleQuery as People } from '@/gen/grap
 import { PeopleQuery, QuotasQuery, RemoveDepartmentMutation } from '@/graphql/departments';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
@@ -67,21 +68,23 @@ export function DepartmentsScreen() {
       >
         <Group>
           {isSupra && (
-            <Button
-              leftSection={<IconPlus size={18} aria-hidden />}
+            <ActionButton
+              icon={IconPlus}
+              iconSize={18}
               onClick={() => setAsked({ about: 'department', department: null })}
             >
               {t('create')}
-            </Button>
+            </ActionButton>
           )}
           {mayManage && (
-            <Button
+            <ActionButton
+              icon={IconPlus}
+              iconSize={18}
               variant={isSupra ? 'default' : 'filled'}
-              leftSection={<IconPlus size={18} aria-hidden />}
               onClick={() => setAsked({ about: 'user' })}
             >
               {t('createUser')}
-            </Button>
+            </ActionButton>
           )}
         </Group>
       </ScreenHead>

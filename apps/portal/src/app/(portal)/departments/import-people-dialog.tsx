@@ -6,6 +6,7 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ImportPeopleMutation } from '@/graphql/imports';
+import { ActionButton } from '@/parts/buttons';
 import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
 import { ImportRows, withRowError } from '@/parts/import/import-rows';
@@ -96,13 +97,14 @@ export default function ImportPeopleDialog({
               {t(holdsPasswords ? 'people.discard' : 'done')}
             </Button>
             {created.length > 0 && (
-              <Button
+              <ActionButton
+                icon={IconDownload}
+                iconSize={18}
                 variant={isSaved ? 'default' : 'filled'}
-                leftSection={<IconDownload size={18} aria-hidden />}
                 onClick={save}
               >
                 {t('people.download')}
-              </Button>
+              </ActionButton>
             )}
           </Group>
         ) : (

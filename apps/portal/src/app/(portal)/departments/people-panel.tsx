@@ -4,6 +4,7 @@ import { IconFileImport } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
+import { ActionButton } from '@/parts/buttons';
 import { ListTable } from '@/parts/list-table';
 import { ListControls, Selectable } from '@/parts/lists/list-controls';
 import { type Filter, useList } from '@/parts/lists/use-list';
@@ -82,14 +83,14 @@ export function PeoplePanel({
       <Group justify="space-between">
         <Heading>{t('people')}</Heading>
         {mayManage && departments.length > 0 && (
-          <Button
+          <ActionButton
+            icon={IconFileImport}
             size="xs"
             variant="default"
-            leftSection={<IconFileImport size={16} aria-hidden />}
             onClick={() => setAsked({ about: 'import' })}
           >
             {t('import')}
-          </Button>
+          </ActionButton>
         )}
       </Group>
       {mayManage && <CourseAccountsAlert people={people} onDone={onChanged} />}

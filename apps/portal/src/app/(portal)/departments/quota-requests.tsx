@@ -8,6 +8,7 @@ import { useMutation } from 'urql';
 import type { DepartmentFieldsFragment, QuotaRequestFieldsFragment } from '@/gen/graphql';
 import { QuotaRequestsQuery, WithdrawQuotaRequestMutation } from '@/graphql/quota-requests';
 import { METRICS, useAmounts } from '@/parts/amounts';
+import { ActionButton } from '@/parts/buttons';
 import { ListTable } from '@/parts/list-table';
 import { notifyOutcome } from '@/parts/notify';
 import { Heading, Note } from '@/parts/small';
@@ -54,14 +55,9 @@ export function QuotaRequests({
       <Group justify="space-between">
         <Heading>{t('title')}</Heading>
         {mayAsk && !isSupra && (
-          <Button
-            variant="default"
-            size="xs"
-            leftSection={<IconPlus size={16} aria-hidden />}
-            onClick={() => setAsking(true)}
-          >
+          <ActionButton icon={IconPlus} variant="default" size="xs" onClick={() => setAsking(true)}>
             {t('ask')}
-          </Button>
+          </ActionButton>
         )}
       </Group>
       {requests.length === 0 ? (

@@ -1,10 +1,10 @@
 'use client';
-import { Button } from '@mantine/core';
 import { IconEye } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useMutation } from 'urql';
 import { leaveFor } from '@/graphql/addresses';
 import { ViewAsMutation } from '@/graphql/session';
+import { ActionButton } from '@/parts/buttons';
 import { notifyFailure } from '@/parts/notify';
 
 /** Shows the portal as this department or person has it, until it is ended or a quarter of an hour has passed. */
@@ -19,15 +19,15 @@ export function ViewAsButton(eyes: { tenant: string } | { user: string }) {
     leaveFor('/');
   };
   return (
-    <Button
+    <ActionButton
+      icon={IconEye}
       size="xs"
       variant="subtle"
-      leftSection={<IconEye size={16} aria-hidden />}
       loading={fetching}
       onClick={start}
       aria-label={t('start', { name })}
     >
       {t('short')}
-    </Button>
+    </ActionButton>
   );
 }

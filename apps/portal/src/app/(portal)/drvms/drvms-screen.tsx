@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack } from '@mantine/core';
+import { Group, Stack } from '@mantine/core';
 import { IconFileImport, IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -9,6 +9,7 @@ import { DrvmsQuery } from '@/graphql/drvm';
 import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
@@ -73,16 +74,17 @@ export function DrvmsScreen() {
       <ScreenHead title={t('title')}>
         {mayCreate && (
           <Group>
-            <Button
+            <ActionButton
+              icon={IconFileImport}
+              iconSize={18}
               variant="default"
-              leftSection={<IconFileImport size={18} aria-hidden />}
               onClick={() => setImporting(true)}
             >
               {t('import')}
-            </Button>
-            <Button component={Link} href="/drvms/new" leftSection={<IconPlus size={18} aria-hidden />}>
+            </ActionButton>
+            <ActionButton icon={IconPlus} iconSize={18} component={Link} href="/drvms/new">
               {t('create')}
-            </Button>
+            </ActionButton>
           </Group>
         )}
       </ScreenHead>

@@ -6,6 +6,7 @@ import { useFormatter, useTranslations } from 'next-intl';
 import type { EnergyQuery as Energy } from '@/gen/graphql';
 import { EnergyQuery, RecommendationsQuery } from '@/graphql/energy';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import Link from '@/parts/link';
 import { NodeLink } from '@/parts/links';
@@ -130,14 +131,15 @@ function Recommendations() {
                   </List.Item>
                 ))}
               </List>
-              <Button
+              <ActionButton
+                icon={IconRoute}
+                iconSize={18}
                 component={Link}
                 href="/plans?kind=consolidate"
                 variant="light"
-                leftSection={<IconRoute size={18} aria-hidden />}
               >
                 {t('toPlan')}
-              </Button>
+              </ActionButton>
             </>
           )}
           <Rejected title={t('rejected', { count: found.rejected.length })} of={found.rejected} />

@@ -9,7 +9,7 @@ import { errorCode } from '@/parts/errors';
 import { notifyDone } from '@/parts/notify';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Section } from '@/parts/section';
-import { Detail } from '@/parts/small';
+import { Detail, Strong } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -84,9 +84,9 @@ export default function PlannerPanel() {
         <SimpleGrid cols={{ base: 1, sm: 2, xl: 4 }} className="fields">
           {settings.modes.map(({ kind, mode }) => (
             <div key={kind}>
-              <Text size="sm" fw={600} mb={4} id={`mode-${kind}`}>
+              <Strong mb={4} id={`mode-${kind}`}>
                 {tPlans.has(`kinds.${kind}`) ? tPlans(`kinds.${kind}`) : kind}
-              </Text>
+              </Strong>
               <SegmentedControl
                 aria-labelledby={`mode-${kind}`}
                 size="xs"
@@ -124,9 +124,7 @@ export default function PlannerPanel() {
         </SimpleGrid>
         {settings.windows.length > 0 && (
           <div>
-            <Text size="sm" fw={600}>
-              {t('hours')}
-            </Text>
+            <Strong>{t('hours')}</Strong>
             <List size="sm">
               {settings.windows.map((window) => (
                 <List.Item key={JSON.stringify(window)}>

@@ -1,5 +1,5 @@
 'use client';
-import { Button, NativeSelect, Stack, Text } from '@mantine/core';
+import { NativeSelect, Stack, Text } from '@mantine/core';
 import { IconPencil, IconPlus, IconTrash } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -8,12 +8,13 @@ import { useMutation } from 'urql';
 import { QuotasQuery } from '@/graphql/departments';
 import { DeleteGroupMutation, GroupsQuery } from '@/graphql/groups';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -54,12 +55,13 @@ export function GroupsScreen() {
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t(viewer.role === 'member' ? 'whatForMembers' : 'what')}>
         {mayManage && (
-          <Button
-            leftSection={<IconPlus size={18} aria-hidden />}
+          <ActionButton
+            icon={IconPlus}
+            iconSize={18}
             onClick={() => setAsked({ about: 'edit', group: null })}
           >
             {t('create')}
-          </Button>
+          </ActionButton>
         )}
       </ScreenHead>
       {!viewer.tenant && (
@@ -87,16 +89,14 @@ export function GroupsScreen() {
                 </Text>
               </td>
               {mayManage && (
-                <td>
-                  <RowMenu label={tDepartments('actionsOf', { name: group.name })}>
-                    <MenuItem icon={IconPencil} onClick={() => setAsked({ about: 'edit', group })}>
-                      {t('edit')}
-                    </MenuItem>
-                    <MenuItem isDanger icon={IconTrash} onClick={() => setAsked({ about: 'delete', group })}>
-                      {t('delete')}
-                    </MenuItem>
-                  </RowMenu>
-                </td>
+                <MenuCell label={tDepartments('actionsOf', { name: group.name })}>
+                  <MenuItem icon={IconPencil} onClick={() => setAsked({ about: 'edit', group })}>
+                    {t('edit')}
+                  </MenuItem>
+                  <MenuItem isDanger icon={IconTrash} onClick={() => setAsked({ about: 'delete', group })}>
+                    {t('delete')}
+                  </MenuItem>
+                </MenuCell>
               )}
             </tr>
           ))}

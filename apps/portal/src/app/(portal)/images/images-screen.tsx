@@ -12,7 +12,7 @@ import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { Detail, Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
@@ -130,13 +130,11 @@ function ImageRow({ image, onDelete }: { image: Image; onDelete: (() => void) | 
       <td>{image.drvms.join(', ') || t('unused')}</td>
       <td>{moment(image.createdAt)}</td>
       {onDelete && (
-        <td>
-          <RowMenu label={t('actionsOf', { name: image.name })}>
-            <MenuItem isDanger icon={IconTrash} onClick={onDelete}>
-              {t('delete')}
-            </MenuItem>
-          </RowMenu>
-        </td>
+        <MenuCell label={t('actionsOf', { name: image.name })}>
+          <MenuItem isDanger icon={IconTrash} onClick={onDelete}>
+            {t('delete')}
+          </MenuItem>
+        </MenuCell>
       )}
     </tr>
   );

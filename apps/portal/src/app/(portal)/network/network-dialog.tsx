@@ -33,7 +33,6 @@ export function NetworkDialog({
   onClose: () => void;
 }): ReactNode {
   const t = useTranslations('network');
-  const tConfirm = useTranslations('confirm');
   const [, save] = useMutation(SetDrvmNetworkMutation);
   const act = ({ words, text }: FormValues) =>
     save({
@@ -57,7 +56,7 @@ export function NetworkDialog({
     input.setCustomValidity(wrong === undefined ? '' : `${wrong}: ${hint}`);
   };
   return (
-    <FormDialog title={`${t('title')}: ${network.drvm}`} does={tConfirm('save')} act={act} onClose={onClose}>
+    <FormDialog title={`${t('title')}: ${network.drvm}`} act={act} onClose={onClose}>
       <Textarea
         name="outbound"
         label={t('outbound')}

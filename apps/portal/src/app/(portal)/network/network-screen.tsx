@@ -6,11 +6,12 @@ import { useState } from 'react';
 import type * as Gql from '@/gen/graphql';
 import { DrvmGrantsQuery } from '@/graphql/network';
 import { Awaited } from '@/parts/awaited';
+import { EditButton } from '@/parts/buttons';
 import { DrvmLink } from '@/parts/links';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
-import { Note, SmallButton } from '@/parts/small';
+import { Note } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -58,12 +59,7 @@ export function NetworkScreen(): ReactNode {
                 </td>
                 {isSupra && (
                   <td>
-                    <SmallButton
-                      aria-label={tConfirm('editThis', { name: network.drvm })}
-                      onClick={() => setEdited(network)}
-                    >
-                      {tConfirm('edit')}
-                    </SmallButton>
+                    <EditButton name={network.drvm} onClick={() => setEdited(network)} />
                   </td>
                 )}
               </tr>

@@ -7,11 +7,11 @@ import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
 import { SetSiteAccessMutation, TenantGrantsQuery } from '@/graphql/network';
 import { Awaited } from '@/parts/awaited';
+import { EditButton } from '@/parts/buttons';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
 import { Section } from '@/parts/section';
-import { SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -55,12 +55,7 @@ export function TenantGrants({ of }: { of: 'folders' | 'outbound' }): ReactNode 
               {hasProxy && <td>{grant.proxy ?? '–'}</td>}
               {isSupra && (
                 <td>
-                  <SmallButton
-                    aria-label={tConfirm('editThis', { name: grant.tenant })}
-                    onClick={() => setEdited(grant)}
-                  >
-                    {tConfirm('edit')}
-                  </SmallButton>
+                  <EditButton name={grant.tenant} onClick={() => setEdited(grant)} />
                 </td>
               )}
             </tr>
@@ -71,7 +66,6 @@ export function TenantGrants({ of }: { of: 'folders' | 'outbound' }): ReactNode 
       {edited && (
         <FormDialog
           title={`${t(of)}: ${edited.tenant}`}
-          does={tConfirm('save')}
           act={(values) => act(edited, values)}
           onClose={() => {
             setEdited(undefined);

@@ -22,7 +22,7 @@ import { DrvmLink, NodeLink } from '@/parts/links';
 import { PAGE_ROWS } from '@/parts/lists/use-list';
 import { MenuItem } from '@/parts/menu';
 import { Pages } from '@/parts/pages';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
 import { Table } from '@/parts/table';
@@ -88,15 +88,13 @@ export default function DevicesPanel(variables: { node?: string; drvm?: string }
                 {!device.present && ` · ${t('missing')}`}
               </td>
               {mayManageDrvms(role) && (
-                <td>
-                  <RowMenu label={tConfirm('actionsOf', { name: `${device.node}/${device.key}` })}>
-                    {actionsOf(device).map((action) => (
-                      <MenuItem key={action} onClick={() => setAsked({ action, device })}>
-                        {t(`${action}.does`)}
-                      </MenuItem>
-                    ))}
-                  </RowMenu>
-                </td>
+                <MenuCell label={tConfirm('actionsOf', { name: `${device.node}/${device.key}` })}>
+                  {actionsOf(device).map((action) => (
+                    <MenuItem key={action} onClick={() => setAsked({ action, device })}>
+                      {t(`${action}.does`)}
+                    </MenuItem>
+                  ))}
+                </MenuCell>
               )}
             </tr>
           ))}

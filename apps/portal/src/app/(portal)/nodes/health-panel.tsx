@@ -111,7 +111,6 @@ function FailureMode(): ReactNode {
       {isEditing && (
         <FormDialog
           title={t('title')}
-          does={tConfirm('save')}
           act={({ text }) => setMode({ mode: text('mode') })}
           onClose={() => {
             setEditing(false);

@@ -5,6 +5,7 @@ import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useState } from 'react';
+import { ActionButton } from '@/parts/buttons';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useViewer } from '@/session/session';
@@ -34,9 +35,9 @@ export function NodesScreen(): ReactNode {
             <Button variant="default" onClick={() => setAsked('upgrade')}>
               {t('upgrade.does')}
             </Button>
-            <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setAsked('enrol')}>
+            <ActionButton icon={IconPlus} onClick={() => setAsked('enrol')}>
               {tCluster('addNode')}
-            </Button>
+            </ActionButton>
           </Group>
         )}
       </ScreenHead>

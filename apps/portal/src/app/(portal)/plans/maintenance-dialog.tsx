@@ -26,21 +26,19 @@ export default function MaintenanceDialog({
   const [work, setWork] = useState<string>(WORKS[0]);
   const [atOnce, setAtOnce] = useState(1);
   const { limit, fields } = useDrainLimit();
-  const [operation, setOperation] = useState<string | null>(null);
-  const [{ error, fetching }, maintain] = useMutation(MaintainNodesMutation);
+  const [{ data, error, fetching }, maintain] = useMutation(MaintainNodesMutation);
 
-  const begin = async () => {
+  const begin = () => {
     // In the order of the list, whatever the order in which they were ticked.
     const order = nodes.filter((name) => chosen.includes(name));
-    const { data } = await maintain({ nodes: order, atOnce: Math.min(atOnce, order.length), work, ...limit });
-    setOperation(data?.maintainNodes.id ?? null);
+    return maintain({ nodes: order, atOnce: Math.min(atOnce, order.length), work, ...limit });
   };
   return (
     <Dialog
       title={t('title')}
       onClose={onClose}
       size="lg"
-      operation={operation}
+      operation={data?.maintainNodes.id}
       afterwards={<Note>{t(work === 'wait' ? 'awaits' : 'goesOn')}</Note>}
     >
       <Stack>

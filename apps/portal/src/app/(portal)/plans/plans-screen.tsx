@@ -1,15 +1,5 @@
 'use client';
-import {
-  Alert,
-  Anchor,
-  Button,
-  Group,
-  NativeSelect,
-  Paper,
-  SegmentedControl,
-  Stack,
-  Text,
-} from '@mantine/core';
+import { Alert, Button, Group, NativeSelect, Paper, SegmentedControl, Stack, Text } from '@mantine/core';
 import { IconArrowBackUp, IconFlask, IconRoute, IconTool } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -18,6 +8,7 @@ import { type CombinedError, useMutation } from 'urql';
 import type { PlanFieldsFragment } from '@/gen/graphql';
 import { ApplyPlanMutation, MakePlanMutation, PlansQuery, UndoPlanMutation } from '@/graphql/plans';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton, TextButton } from '@/parts/buttons';
 import Link from '@/parts/link';
 import { ListTable } from '@/parts/list-table';
 import { notifyFailure } from '@/parts/notify';
@@ -102,21 +93,12 @@ export function PlansScreen() {
       <ScreenHead title={t('title')} what={t('what')}>
         {viewer.role === 'supra-admin' && (
           <Group>
-            <Button
-              component={Link}
-              href="/what-if"
-              variant="default"
-              leftSection={<IconFlask size={16} aria-hidden />}
-            >
+            <ActionButton icon={IconFlask} component={Link} href="/what-if" variant="default">
               {t('whatIf')}
-            </Button>
-            <Button
-              variant="default"
-              leftSection={<IconTool size={16} aria-hidden />}
-              onClick={() => setMaintaining(true)}
-            >
+            </ActionButton>
+            <ActionButton icon={IconTool} variant="default" onClick={() => setMaintaining(true)}>
               {t('maintain')}
-            </Button>
+            </ActionButton>
           </Group>
         )}
       </ScreenHead>
@@ -142,14 +124,15 @@ export function PlansScreen() {
                   onChange={(change) => ask({ node: change.currentTarget.value || null })}
                 />
               )}
-              <Button
-                leftSection={<IconRoute size={18} aria-hidden />}
+              <ActionButton
+                icon={IconRoute}
+                iconSize={18}
                 onClick={makeIt}
                 loading={making.fetching}
                 disabled={kind === 'drain' && !node}
               >
                 {t('make')}
-              </Button>
+              </ActionButton>
             </Group>
           </Stack>
         </Paper>
@@ -162,14 +145,14 @@ export function PlansScreen() {
             mayPlan &&
             plan.kind !== 'undo' && (
               <Group>
-                <Button
+                <ActionButton
+                  icon={IconArrowBackUp}
                   variant="default"
-                  leftSection={<IconArrowBackUp size={16} aria-hidden />}
                   onClick={undoIt}
                   loading={undoing.fetching}
                 >
                   {t('undo')}
-                </Button>
+                </ActionButton>
               </Group>
             )
           ) : plan.steps.length > 0 ? (
@@ -195,9 +178,7 @@ export function PlansScreen() {
           {data.plans.nodes.map((each) => (
             <tr key={each.id}>
               <td>
-                <Anchor
-                  component="button"
-                  type="button"
+                <TextButton
                   size="sm"
                   onClick={() => {
                     setOperation(null);
@@ -206,7 +187,7 @@ export function PlansScreen() {
                 >
                   {t.has(`kinds.${each.kind}`) ? t(`kinds.${each.kind}`) : each.kind}
                   {each.node && ` · ${each.node}`}
-                </Anchor>
+                </TextButton>
               </td>
               <td>{gain(each)}</td>
               <td>{each.requestedBy}</td>

@@ -18,7 +18,7 @@ import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyOutcome } from '@/parts/notify';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { Detail, Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -94,30 +94,28 @@ export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) 
                   )}
                 </td>
                 {mayChange && (
-                  <td>
-                    <RowMenu label={t('actionsOf', { name })}>
-                      <MenuItem
-                        icon={IconPlayerSkipForward}
-                        onClick={() => report(run({ name }), t('ran', { name }))}
-                      >
-                        {t('run')}
-                      </MenuItem>
-                      <MenuItem
-                        icon={enabled ? IconPlayerPause : IconPlayerPlay}
-                        onClick={() =>
-                          report(
-                            change({ name, input: { enabled: !enabled } }),
-                            t(enabled ? 'isStopped' : 'isStarted', { name }),
-                          )
-                        }
-                      >
-                        {t(enabled ? 'stop' : 'start')}
-                      </MenuItem>
-                      <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(schedule)}>
-                        {t('remove')}
-                      </MenuItem>
-                    </RowMenu>
-                  </td>
+                  <MenuCell label={t('actionsOf', { name })}>
+                    <MenuItem
+                      icon={IconPlayerSkipForward}
+                      onClick={() => report(run({ name }), t('ran', { name }))}
+                    >
+                      {t('run')}
+                    </MenuItem>
+                    <MenuItem
+                      icon={enabled ? IconPlayerPause : IconPlayerPlay}
+                      onClick={() =>
+                        report(
+                          change({ name, input: { enabled: !enabled } }),
+                          t(enabled ? 'isStopped' : 'isStarted', { name }),
+                        )
+                      }
+                    >
+                      {t(enabled ? 'stop' : 'start')}
+                    </MenuItem>
+                    <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(schedule)}>
+                      {t('remove')}
+                    </MenuItem>
+                  </MenuCell>
                 )}
               </tr>
             );

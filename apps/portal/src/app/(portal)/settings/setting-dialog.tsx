@@ -7,6 +7,7 @@ import { SetSettingMutation, UnsetSettingMutation } from '@/graphql/settings';
 import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
+import { type DialogEnds } from '@/parts/form-dialog';
 import { Refusal } from '@/parts/refusal';
 import { Detail } from '@/parts/small';
 import type { Setting } from './kinds';
@@ -21,15 +22,13 @@ export default function SettingDialog({
   isDefault,
   onClose,
   onDone,
-}: {
+}: DialogEnds & {
   name: string;
   about: string;
   setting: Setting;
   /** The value in JSON, as it was read. */
   base: string;
   isDefault: boolean;
-  onClose: () => void;
-  onDone: () => void;
 }) {
   const t = useTranslations('settings');
   const [typed, setTyped] = useState(setting);

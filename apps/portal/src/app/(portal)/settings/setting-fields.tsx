@@ -9,7 +9,7 @@ import {
   TextInput,
 } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
+import { type ChangeEvent, useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { QuantityInput } from '@/parts/quantity-input';
 import { AddressFields } from './address-fields';
@@ -168,7 +168,12 @@ function SmtpFields({
 }) {
   const t = useTranslations('settings');
   const [known] = useState(smtp);
-  const optional = (text: string) => (text === '' ? undefined : text);
+  const field = (name: 'host' | 'from' | 'user' | 'password', empty?: string) => ({
+    label: t(`smtp.${name}`),
+    value: smtp?.[name] ?? '',
+    onChange: (event: ChangeEvent<HTMLInputElement>) =>
+      onChange({ ...smtp!, [name]: event.currentTarget.value || empty }),
+  });
   return (
     <Stack>
       <Switch
@@ -179,12 +184,7 @@ function SmtpFields({
       {smtp && (
         <>
           <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-            <TextInput
-              label={t('smtp.host')}
-              required
-              value={smtp.host}
-              onChange={(event) => onChange({ ...smtp, host: event.currentTarget.value })}
-            />
+            <TextInput required {...field('host', '')} />
             <QuantityInput
               kind="whole"
               required
@@ -196,26 +196,13 @@ function SmtpFields({
               max={65_535}
             />
           </SimpleGrid>
-          <TextInput
-            label={t('smtp.from')}
-            required
-            type="email"
-            value={smtp.from}
-            onChange={(event) => onChange({ ...smtp, from: event.currentTarget.value })}
-          />
+          <TextInput required type="email" {...field('from', '')} />
           <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-            <TextInput
-              label={t('smtp.user')}
-              autoComplete="off"
-              value={smtp.user ?? ''}
-              onChange={(event) => onChange({ ...smtp, user: optional(event.currentTarget.value) })}
-            />
+            <TextInput autoComplete="off" {...field('user')} />
             <PasswordInput
-              label={t('smtp.password')}
               autoComplete="off"
               required={hasPassword && smtp.user !== undefined}
-              value={smtp.password ?? ''}
-              onChange={(event) => onChange({ ...smtp, password: optional(event.currentTarget.value) })}
+              {...field('password')}
               visibilityToggleButtonProps={{ 'aria-label': t('smtp.showPassword') }}
             />
           </SimpleGrid>

@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Button, Group, List, Stack, Text } from '@mantine/core';
+import { Anchor, Group, List, Stack, Text } from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
@@ -9,7 +9,7 @@ import { SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
-import { Detail } from '@/parts/small';
+import { Detail, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
@@ -33,6 +33,10 @@ export function SettingsScreen() {
   const groups = Map.groupBy(data.settings, ({ key }) => key.split('.')[0]!);
   // They are set on the screen of backups.
   groups.delete('backup');
+  const close = (): void => {
+    setChanged(null);
+    refresh();
+  };
   const about = ({ key, about }: Row) => (t.has(`names.${key}`) ? t(`names.${key}`) : about);
   return (
     <Stack gap="lg">
@@ -59,14 +63,12 @@ export function SettingsScreen() {
                       {row.isDefault && <Detail>{t('isDefault')}</Detail>}
                     </div>
                     {mayChange && (
-                      <Button
-                        size="compact-sm"
-                        variant="light"
+                      <SmallButton
                         onClick={() => setChanged(row)}
                         aria-label={t('changeThis', { what: about(row) })}
                       >
                         {t('change')}
-                      </Button>
+                      </SmallButton>
                     )}
                   </Group>
                 </td>
@@ -94,14 +96,8 @@ export function SettingsScreen() {
           setting={settingOf(changed.key, changed.value)}
           base={changed.value}
           isDefault={changed.isDefault}
-          onClose={() => {
-            setChanged(null);
-            refresh();
-          }}
-          onDone={() => {
-            setChanged(null);
-            refresh();
-          }}
+          onClose={close}
+          onDone={close}
         />
       )}
     </Stack>

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Stack, Text, TextInput } from '@mantine/core';
+import { Stack, Text, TextInput } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
@@ -14,13 +14,14 @@ import {
 } from '@/graphql/environments';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { DepartmentField } from '@/parts/department-field';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { ListTable } from '@/parts/list-table';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
 import { MenuItem } from '@/parts/menu';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -50,12 +51,9 @@ export function SoftwareScreen(): ReactNode {
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')}>
         {mayChange && (
-          <Button
-            leftSection={<IconPlus size={18} aria-hidden />}
-            onClick={() => setAsked({ action: 'build' })}
-          >
+          <ActionButton icon={IconPlus} iconSize={18} onClick={() => setAsked({ action: 'build' })}>
             {t('create')}
-          </Button>
+          </ActionButton>
         )}
       </ScreenHead>
       {!environments ? (
@@ -89,19 +87,17 @@ export function SoftwareScreen(): ReactNode {
               <td className="numeric">{bytes(environment.sizeBytes)}</td>
               <td className="figure">{environment.drvms}</td>
               {mayChange && (
-                <td>
-                  <RowMenu label={tImages('actionsOf', { name: environment.name })}>
-                    <MenuItem onClick={() => setAsked({ action: 'build', environment })}>
-                      {t('change')}
-                    </MenuItem>
-                    <MenuItem onClick={() => setAsked({ action: 'repair', environment })}>
-                      {t('repair.does')}
-                    </MenuItem>
-                    <MenuItem isDanger onClick={() => setAsked({ action: 'delete', environment })}>
-                      {t('delete.does')}
-                    </MenuItem>
-                  </RowMenu>
-                </td>
+                <MenuCell label={tImages('actionsOf', { name: environment.name })}>
+                  <MenuItem onClick={() => setAsked({ action: 'build', environment })}>
+                    {t('change')}
+                  </MenuItem>
+                  <MenuItem onClick={() => setAsked({ action: 'repair', environment })}>
+                    {t('repair.does')}
+                  </MenuItem>
+                  <MenuItem isDanger onClick={() => setAsked({ action: 'delete', environment })}>
+                    {t('delete.does')}
+                  </MenuItem>
+                </MenuCell>
               )}
             </tr>
           ))}

@@ -12,7 +12,7 @@ import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { MenuItem } from '@/parts/menu';
 import { notifyWarning } from '@/parts/notify';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
 import { Table } from '@/parts/table';
@@ -70,14 +70,12 @@ export function QuarantinePanel(): ReactNode {
               </td>
               <td>{t(`reasons.${copy.reason}`)}</td>
               <td>{moment(copy.since)}</td>
-              <td>
-                <RowMenu label={tConfirm('actionsOf', { name: `${nameOf(copy)} (${copy.node})` })}>
-                  <MenuItem onClick={() => setAsked({ action: 'adopt', copy })}>{t('adopt')}</MenuItem>
-                  <MenuItem isDanger onClick={() => setAsked({ action: 'purge', copy })}>
-                    {t('purge')}
-                  </MenuItem>
-                </RowMenu>
-              </td>
+              <MenuCell label={tConfirm('actionsOf', { name: `${nameOf(copy)} (${copy.node})` })}>
+                <MenuItem onClick={() => setAsked({ action: 'adopt', copy })}>{t('adopt')}</MenuItem>
+                <MenuItem isDanger onClick={() => setAsked({ action: 'purge', copy })}>
+                  {t('purge')}
+                </MenuItem>
+              </MenuCell>
             </tr>
           ))}
         </Table>

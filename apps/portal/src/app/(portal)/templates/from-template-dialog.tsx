@@ -32,7 +32,7 @@ export default function FromTemplateDialog({
   );
   const [name, setName] = useState('');
   const [owner, setOwner] = useInputState('');
-  const [chosenTenant, setTenant] = useInputState<string>();
+  const [chosenTenant, setTenant] = useInputState<string | undefined>(undefined);
   const tenant = fixedTenant ?? chosenTenant ?? departments?.[0];
   const [{ error, fetching }, create] = useMutation(UseTemplateMutation);
   const submit = async () => {

@@ -8,6 +8,7 @@ import { useMutation } from 'urql';
 import { DeleteTemplateMutation, TemplatesQuery } from '@/graphql/templates';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListTable } from '@/parts/list-table';
@@ -49,12 +50,13 @@ export function TemplatesScreen() {
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')}>
         {mayManage && (
-          <Button
-            leftSection={<IconPlus size={18} aria-hidden />}
+          <ActionButton
+            icon={IconPlus}
+            iconSize={18}
             onClick={() => setAsked({ about: 'edit', template: null })}
           >
             {t('create')}
-          </Button>
+          </ActionButton>
         )}
       </ScreenHead>
       {data.templates.length === 0 ? (

@@ -1,11 +1,12 @@
 'use client';
-import { SimpleGrid, Text } from '@mantine/core';
+import { SimpleGrid } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { UsageQuery } from '@/graphql/usage';
 import { Awaited } from '@/parts/awaited';
 import { ChartLegend, HistoryChart } from '@/parts/history-chart';
 import { Section } from '@/parts/section';
+import { Strong } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { DAY_MS } from './usage-choice';
 
@@ -41,9 +42,7 @@ export default function UsageChart({ selection }: { selection: Record<string, st
       <SimpleGrid cols={{ base: 1, md: 2 }}>
         {Object.entries(CHARTS).map(([title, names]) => (
           <div key={title}>
-            <Text fw={600} size="sm">
-              {t(title)}
-            </Text>
+            <Strong>{t(title)}</Strong>
             <ChartLegend labels={[t('measured'), t('reserved')]} />
             <HistoryChart
               label={t('chart', { metric: t(title) })}

@@ -7,6 +7,7 @@ import type { ReactNode } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { UsageQuery } from '@/graphql/usage';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { ScreenHead } from '@/parts/screen-head';
 import { Trouble } from '@/parts/trouble';
@@ -48,15 +49,16 @@ export function UsageScreen(): ReactNode {
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')}>
-        <Button
+        <ActionButton
+          icon={IconDownload}
+          iconSize={18}
           component="a"
           href={`${BASE_PATH}/api/v1/usage?${new URLSearchParams({ by, format: 'csv', ...selection })}`}
           download={`usage-${by}-${span}.csv`}
           variant="default"
-          leftSection={<IconDownload size={18} aria-hidden />}
         >
           {t('export')}
-        </Button>
+        </ActionButton>
       </ScreenHead>
       <Group align="flex-end">
         <NativeSelect

@@ -1,9 +1,9 @@
 'use client';
-import { Anchor } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { UsageOfQuery } from '@/gen/graphql';
 import { share, useAmounts } from '@/parts/amounts';
+import { TextButton } from '@/parts/buttons';
 import { ListTable } from '@/parts/list-table';
 import { Detail } from '@/parts/small';
 import { useEnergyWords } from '@/parts/use-energy-words';
@@ -72,15 +72,9 @@ export function UsageTable({
     if (!name) return t(`rest.${by}`);
     if (!isNamed) return name;
     return (
-      <Anchor
-        component="button"
-        type="button"
-        inherit
-        ta="left"
-        onClick={() => onChoose({ tenant: item.tenant, [by]: name })}
-      >
+      <TextButton inherit ta="left" onClick={() => onChoose({ tenant: item.tenant, [by]: name })}>
         {name}
-      </Anchor>
+      </TextButton>
     );
   };
   return (

@@ -1,10 +1,11 @@
 'use client';
-import { Alert, Button, Group, List, Paper, SegmentedControl, Stack, Text } from '@mantine/core';
+import { Alert, Group, List, Paper, SegmentedControl, Stack, Text } from '@mantine/core';
 import { IconAlertTriangle, IconCircleCheck, IconRoute, IconServer2 } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import type { SupposedClusterFieldsFragment, WhatIfInput, WhatIfQuery } from '@/gen/graphql';
 import { METRICS, type Metric, useAmounts } from '@/parts/amounts';
+import { ActionButton } from '@/parts/buttons';
 import Link from '@/parts/link';
 import { Meter } from '@/parts/meter';
 import { ScrollBox } from '@/parts/scroll-box';
@@ -169,25 +170,27 @@ export function Supposed({ asked, found }: { asked: WhatIfInput; found: WhatIfQu
             </Text>
             <Group>
               {plans.map(({ kind, node }) => (
-                <Button
+                <ActionButton
+                  icon={IconRoute}
+                  iconSize={18}
                   key={`${kind} ${node}`}
                   component={Link}
                   href={`/plans?kind=${kind}${node ? `&node=${encodeURIComponent(node)}` : ''}`}
                   variant="light"
-                  leftSection={<IconRoute size={18} aria-hidden />}
                 >
                   {t('plan', { kind: `${tPlans(`kinds.${kind}`)}${node ? ` · ${node}` : ''}` })}
-                </Button>
+                </ActionButton>
               ))}
               {drvm && (
-                <Button
+                <ActionButton
+                  icon={IconServer2}
+                  iconSize={18}
                   component={Link}
                   href={`/drvms/new?tenant=${drvm.tenant}&cpu=${drvm.cpu}&memory=${drvm.memoryMiB}`}
                   variant="light"
-                  leftSection={<IconServer2 size={18} aria-hidden />}
                 >
                   {t('createDrvm')}
-                </Button>
+                </ActionButton>
               )}
             </Group>
             {(asked.addNodes ?? []).length > 0 && (

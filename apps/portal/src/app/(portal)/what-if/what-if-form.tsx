@@ -1,6 +1,5 @@
 'use client';
 import {
-  Button,
   Group,
   MultiSelect,
   NativeSelect,
@@ -18,6 +17,7 @@ import type { CombinedError } from 'urql';
 import { useClient, useQuery } from 'urql';
 import type { WhatIfQuery as WhatIfData, WhatIfInput } from '@/gen/graphql';
 import { PresentQuery, WhatIfQuery } from '@/graphql/what-if';
+import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
@@ -165,9 +165,9 @@ export default function WhatIfForm() {
                 style={{ flexWrap: 'wrap' }}
               />
             </Stack>
-            <Button type="submit" leftSection={<IconFlask size={18} aria-hidden />} loading={isAsking}>
+            <ActionButton icon={IconFlask} iconSize={18} type="submit" loading={isAsking}>
               {t('ask')}
-            </Button>
+            </ActionButton>
           </Group>
           <Refusal error={error} />
         </Stack>

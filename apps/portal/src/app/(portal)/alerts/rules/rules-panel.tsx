@@ -14,7 +14,7 @@ import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyOutcome } from '@/parts/notify';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { Detail, Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useMetricWords } from '../use-metric-words';
@@ -89,22 +89,20 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
               </td>
               <td>{recipientsOf(rule) || t('nobody')}</td>
               {mayChange && (
-                <td>
-                  <RowMenu label={t('actionsOf', { name: rule.name })}>
-                    <MenuItem icon={IconPencil} onClick={() => setChanged({ rule })}>
-                      {t('change')}
+                <MenuCell label={t('actionsOf', { name: rule.name })}>
+                  <MenuItem icon={IconPencil} onClick={() => setChanged({ rule })}>
+                    {t('change')}
+                  </MenuItem>
+                  <MenuItem icon={rule.enabled ? IconBellOff : IconBell} onClick={() => turn(rule)}>
+                    {t(rule.enabled ? 'turnOff' : 'turnOn')}
+                  </MenuItem>
+                  {/* One that every installation has would be there again. */}
+                  {!rule.isDefault && (
+                    <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(rule)}>
+                      {t('remove')}
                     </MenuItem>
-                    <MenuItem icon={rule.enabled ? IconBellOff : IconBell} onClick={() => turn(rule)}>
-                      {t(rule.enabled ? 'turnOff' : 'turnOn')}
-                    </MenuItem>
-                    {/* One that every installation has would be there again. */}
-                    {!rule.isDefault && (
-                      <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(rule)}>
-                        {t('remove')}
-                      </MenuItem>
-                    )}
-                  </RowMenu>
-                </td>
+                  )}
+                </MenuCell>
               )}
             </tr>
           ))}

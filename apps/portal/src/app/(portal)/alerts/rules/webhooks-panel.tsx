@@ -17,8 +17,8 @@ import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure, notifyOutcome } from '@/parts/notify';
-import { RowMenu } from '@/parts/row-menu';
-import { Detail, Note } from '@/parts/small';
+import { MenuCell } from '@/parts/row-menu';
+import { Detail, Note, Strong } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
 import type { Webhook } from './rules-panel';
 
@@ -72,9 +72,7 @@ export function WebhooksPanel({
           {webhooks.map((webhook) => (
             <tr key={webhook.id}>
               <th scope="row">
-                <Text size="sm" fw={600} style={{ overflowWrap: 'anywhere' }}>
-                  {webhook.url}
-                </Text>
+                <Strong style={{ overflowWrap: 'anywhere' }}>{webhook.url}</Strong>
                 <Detail>{[webhook.description, webhook.tenant].filter(Boolean).join(' · ')}</Detail>
               </th>
               <td>
@@ -92,27 +90,25 @@ export function WebhooksPanel({
                 {webhook.lastSuccessAt ? moment(webhook.lastSuccessAt) : t('never')}
               </td>
               {mayChange && (
-                <td>
-                  <RowMenu label={t('actionsOf', { url: webhook.url })}>
-                    <MenuItem icon={IconSend} onClick={() => tryIt(webhook)}>
-                      {t('test')}
+                <MenuCell label={t('actionsOf', { url: webhook.url })}>
+                  <MenuItem icon={IconSend} onClick={() => tryIt(webhook)}>
+                    {t('test')}
+                  </MenuItem>
+                  {webhook.dead > 0 && (
+                    <MenuItem icon={IconRefresh} onClick={() => done(redeliver({ id: webhook.id }))}>
+                      {t('redeliver')}
                     </MenuItem>
-                    {webhook.dead > 0 && (
-                      <MenuItem icon={IconRefresh} onClick={() => done(redeliver({ id: webhook.id }))}>
-                        {t('redeliver')}
-                      </MenuItem>
-                    )}
-                    <MenuItem
-                      icon={webhook.enabled ? IconPlayerPause : IconPlayerPlay}
-                      onClick={() => done(change({ id: webhook.id, input: { enabled: !webhook.enabled } }))}
-                    >
-                      {t(webhook.enabled ? 'turnOff' : 'turnOn')}
-                    </MenuItem>
-                    <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(webhook)}>
-                      {t('remove')}
-                    </MenuItem>
-                  </RowMenu>
-                </td>
+                  )}
+                  <MenuItem
+                    icon={webhook.enabled ? IconPlayerPause : IconPlayerPlay}
+                    onClick={() => done(change({ id: webhook.id, input: { enabled: !webhook.enabled } }))}
+                  >
+                    {t(webhook.enabled ? 'turnOff' : 'turnOn')}
+                  </MenuItem>
+                  <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(webhook)}>
+                    {t('remove')}
+                  </MenuItem>
+                </MenuCell>
               )}
             </tr>
           ))}

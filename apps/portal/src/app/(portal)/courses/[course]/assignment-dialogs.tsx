@@ -5,7 +5,9 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import type * as Gql from '@/gen/graphql';
 import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { Form } from '@/parts/form';
+import { FormDialog } from '@/parts/form-dialog';
+import { type FormValues, valuesOf } from '@/parts/form-values';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { NameInput } from '@/parts/name-input';
 import { Refusal } from '@/parts/refusal';
@@ -32,8 +34,7 @@ function DeadlineField({ label }: { label: string }) {
   return <TextInput name="due" type="datetime-local" max="9999-12-30T00:00" label={label} required />;
 }
 
-const deadlineOf = (form: HTMLFormElement): string =>
-  new Date(String(new FormData(form).get('due'))).toISOString();
+const deadlineOf = ({ text }: FormValues): string => new Date(text('due')).toISOString();
 
 export function NewAssignmentDialog({
   course,
@@ -48,24 +49,23 @@ export function NewAssignmentDialog({
   const [name, setName] = useState('');
   const [typedPath, setPath] = useState<string>();
   const [hasFiles, setHasFiles] = useInputState(true);
-  const [{ error, fetching }, create] = useMutation(CreateAssignmentMutation);
+  const [, create] = useMutation(CreateAssignmentMutation);
   const path = typedPath ?? `/home/${name}`;
-  const submit = async (form: HTMLFormElement) => {
-    if ((await create({ course, input: { name, path, dueAt: deadlineOf(form) } })).error) return;
-    if (hasFiles) onHandOut(path);
-    else onClose();
-  };
   return (
-    <Dialog title={t('new')} onClose={onClose}>
-      <Form onSubmit={submit}>
-        <Text size="sm">{t('what')}</Text>
-        <NameInput value={name} onChange={setName} />
-        <FolderField value={path} onChange={setPath} />
-        <DeadlineField label={t('due')} />
-        <Checkbox label={t('withFiles')} checked={hasFiles} onChange={setHasFiles} />
-        <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={t('new')}
+      what={t('what')}
+      does={t('create')}
+      isNarrow
+      act={(values) => create({ course, input: { name, path, dueAt: deadlineOf(values) } })}
+      onClose={onClose}
+      onDone={() => hasFiles && onHandOut(path)}
+    >
+      <NameInput value={name} onChange={setName} />
+      <FolderField value={path} onChange={setPath} />
+      <DeadlineField label={t('due')} />
+      <Checkbox label={t('withFiles')} checked={hasFiles} onChange={setHasFiles} />
+    </FormDialog>
   );
 }
 
@@ -94,10 +94,10 @@ export function SubmissionsDialog({
   const isMarked = ({ copy, feedback }: (typeof submissions)[number]): boolean => !!copy && !!feedback;
   const move = (dueAt: string) =>
     extend({ ...variables, input: { dueAt, user: user === EVERYBODY ? null : user } }).finally(refresh);
-  const submit = (form: HTMLFormElement) =>
+  const submit = (values: FormValues) =>
     submissions.some((each) => each.users.includes(user) && isMarked(each))
-      ? setReopening(deadlineOf(form))
-      : move(deadlineOf(form));
+      ? setReopening(deadlineOf(values))
+      : move(deadlineOf(values));
   const exportList = (): void =>
     saveCsv(
       toCsv(
@@ -140,7 +140,7 @@ export function SubmissionsDialog({
     );
   return (
     <Dialog title={variables.assignment} size="xl" onClose={onClose}>
-      <Form onSubmit={submit}>
+      <Form onSubmit={(form) => submit(valuesOf(form))}>
         {mayTeach && (
           <Group align="flex-end">
             <NativeSelect

@@ -1,8 +1,9 @@
-import { Anchor, Button, Group } from '@mantine/core';
+import { Button, Group } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { CourseFieldsFragment as Course } from '@/gen/graphql';
+import { DangerButton, TextButton } from '@/parts/buttons';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
@@ -60,14 +61,9 @@ export default function AssignmentsPanel({
           {data.assignments.map(({ id, name, dueAt, copies, changed }) => (
             <tr key={id}>
               <th scope="row">
-                <Anchor
-                  inherit
-                  component="button"
-                  type="button"
-                  onClick={() => setAsked({ about: 'show', name })}
-                >
+                <TextButton inherit onClick={() => setAsked({ about: 'show', name })}>
                   {name}
-                </Anchor>
+                </TextButton>
               </th>
               <td>{format.dateTime(new Date(dueAt), { dateStyle: 'long', timeStyle: 'short' })}</td>
               <td>{copies === 0 ? t('pending') : t('counts', { copies, changed })}</td>
@@ -85,15 +81,12 @@ export default function AssignmentsPanel({
                     </Button>
                   )}
                   {mayTeach && (
-                    <Button
-                      size="compact-xs"
-                      variant="subtle"
-                      color="red"
-                      aria-label={t('deleteThis', { name })}
+                    <DangerButton
+                      label={t('deleteThis', { name })}
                       onClick={() => setAsked({ about: 'delete', name })}
                     >
                       {t('delete')}
-                    </Button>
+                    </DangerButton>
                   )}
                 </Group>
               </td>

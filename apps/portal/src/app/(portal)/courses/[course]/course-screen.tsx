@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack, Text } from '@mantine/core';
+import { Group, Stack, Text } from '@mantine/core';
 import {
   IconCalendarPlus,
   IconDownload,
@@ -15,6 +15,7 @@ import { useState } from 'react';
 import { CourseQuery, HandOutsQuery } from '@/graphql/courses';
 import { CourseQuotasQuery } from '@/graphql/teaching';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
@@ -63,13 +64,9 @@ export function CourseScreen({ reference }: { reference: string }) {
   const isActive = course.state === 'active';
   const date = (at: string) => format.dateTime(new Date(at), { dateStyle: 'long', timeStyle: 'short' });
   const button = (action: CourseAction, Icon: typeof IconUpload) => (
-    <Button
-      variant="default"
-      leftSection={<Icon size={18} aria-hidden />}
-      onClick={() => setAsked({ action })}
-    >
+    <ActionButton icon={Icon} iconSize={18} variant="default" onClick={() => setAsked({ action })}>
       {t(`${action}.does`)}
-    </Button>
+    </ActionButton>
   );
   const item = (action: CourseAction, Icon: typeof IconUpload, isDanger = false) => (
     <MenuItem icon={Icon} isDanger={isDanger} onClick={() => setAsked({ action })}>

@@ -10,6 +10,7 @@ import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
 import classes from '@/parts/import/table-drop.module.css';
 import { Refusal } from '@/parts/refusal';
+import { Strong } from '@/parts/small';
 import {
   type Chosen,
   droppedFiles,
@@ -87,7 +88,7 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
             setChosen(await droppedFiles(event.dataTransfer).catch(() => []));
           }}
         >
-          <Text size="sm" fw={600} lineClamp={2} role="status">
+          <Strong lineClamp={2} role="status">
             {files.length === 0
               ? t('drop')
               : t('chosen', {
@@ -95,7 +96,7 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
                   size: bytes(size),
                   names: [...new Set(files.map(topNameOf))].join(', '),
                 })}
-          </Text>
+          </Strong>
           <Group gap="xs">
             <Button size="xs" variant="default" onClick={pickFiles}>
               {t('chooseFiles')}

@@ -9,6 +9,7 @@ import { useAmounts } from '@/parts/amounts';
 import { ErrorText } from '@/parts/error-text';
 import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
+import { SmallButton } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
 
@@ -62,13 +63,9 @@ export default function HandOutsPanel({
                   </Tag>
                   {failed > 0 && <Tag color="red">{t('failed', { count: failed })}</Tag>}
                   {failed > 0 && mayManage && (
-                    <Button
-                      size="compact-sm"
-                      variant="light"
-                      onClick={() => retry({ course, handOut: id }).then(onChanged)}
-                    >
+                    <SmallButton onClick={() => retry({ course, handOut: id }).then(onChanged)}>
                       {t('retry')}
-                    </Button>
+                    </SmallButton>
                   )}
                 </Group>
                 {notable.length > 0 && (

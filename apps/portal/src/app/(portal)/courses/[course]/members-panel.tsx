@@ -3,6 +3,7 @@ import { useFormatter, useTranslations } from 'next-intl';
 import { useMemo } from 'react';
 import type { CourseDetailQuery } from '@/gen/graphql';
 import { useErrorText } from '@/i18n/use-error-text';
+import { DangerButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { DrvmLink } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
@@ -159,15 +160,9 @@ export function MembersPanel({
 export function RemoveButton({ user, onRemove }: { user: string; onRemove: (user: string) => void }) {
   const t = useTranslations('courses.remove');
   return (
-    <Button
-      size="compact-xs"
-      variant="subtle"
-      color="red"
-      aria-label={t('title', { name: user })}
-      onClick={() => onRemove(user)}
-    >
+    <DangerButton label={t('title', { name: user })} onClick={() => onRemove(user)}>
       {t('does')}
-    </Button>
+    </DangerButton>
   );
 }
 

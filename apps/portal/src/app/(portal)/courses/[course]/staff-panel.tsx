@@ -3,8 +3,7 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CourseDetailQuery } from '@/gen/graphql';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { FormDialog } from '@/parts/form-dialog';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
 import { Tag } from '@/parts/tag';
@@ -28,7 +27,7 @@ export default function StaffPanel({
   const t = useTranslations('courses.staff');
   const viewer = useViewer();
   const [draft, setDraft] = useState<{ user: string; role: string } | null>(null);
-  const [{ error, fetching }, appoint] = useMutation(SetCourseStaffMutation);
+  const [, appoint] = useMutation(SetCourseStaffMutation);
   const close = () => {
     setDraft(null);
     onChanged();
@@ -55,28 +54,27 @@ export default function StaffPanel({
         </Group>
       ))}
       {draft && (
-        <Dialog title={t('add')} onClose={close}>
-          <Form
-            onSubmit={async () =>
-              (await appoint({ course, user: draft.user.trim(), role: draft.role })).data && close()
-            }
-          >
-            <TextInput
-              label={t('user')}
-              value={draft.user}
-              onChange={(event) => setDraft({ ...draft, user: event.currentTarget.value })}
-              required
-              data-autofocus
-            />
-            <NativeSelect
-              label={t('role')}
-              data={['assistant', 'teacher'].map((value) => ({ value, label: t(value) }))}
-              value={draft.role}
-              onChange={(event) => setDraft({ ...draft, role: event.currentTarget.value })}
-            />
-            <FormEnd error={error} does={t('add')} isSending={fetching} onClose={close} />
-          </Form>
-        </Dialog>
+        <FormDialog
+          title={t('add')}
+          does={t('add')}
+          isNarrow
+          act={() => appoint({ course, user: draft.user.trim(), role: draft.role })}
+          onClose={close}
+        >
+          <TextInput
+            label={t('user')}
+            value={draft.user}
+            onChange={(event) => setDraft({ ...draft, user: event.currentTarget.value })}
+            required
+            data-autofocus
+          />
+          <NativeSelect
+            label={t('role')}
+            data={['assistant', 'teacher'].map((value) => ({ value, label: t(value) }))}
+            value={draft.role}
+            onChange={(event) => setDraft({ ...draft, role: event.currentTarget.value })}
+          />
+        </FormDialog>
       )}
     </Section>
   );

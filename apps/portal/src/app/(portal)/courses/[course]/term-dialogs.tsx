@@ -6,11 +6,9 @@ import { useMutation } from 'urql';
 import type { CourseFieldsFragment as Course } from '@/gen/graphql';
 import { EndCourseMutation, ExtendCourseMutation } from '@/graphql/courses';
 import { dayOf, endOfDay } from '@/parts/days';
-import { Dialog } from '@/parts/dialog';
-import { DialogButtons, Form } from '@/parts/form';
 import { FormDialog } from '@/parts/form-dialog';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
-import { Refusal } from '@/parts/refusal';
+import { Strong } from '@/parts/small';
 
 const DAY_S = 86_400;
 
@@ -61,36 +59,34 @@ export function EndDialog({ course, onClose }: Props) {
   const t = useTranslations('courses');
   const format = useFormatter();
   const [days, setDays] = useState<Quantity>(Math.ceil(course.keepSeconds / DAY_S));
-  const [{ error, fetching }, end] = useMutation(EndCourseMutation);
+  const [, end] = useMutation(EndCourseMutation);
   const keepSeconds = Number(days) * DAY_S;
-  const submit = async () => {
-    if (!(await end({ course: course.id, keepSeconds })).error) onClose();
-  };
   return (
-    <Dialog title={t('end.title', { name: course.name })} onClose={onClose}>
-      <Form onSubmit={submit}>
-        <Text size="sm">{t('end.what')}</Text>
-        <QuantityInput
-          kind="whole"
-          label={t('end.keepDays')}
-          min={1}
-          max={1830}
-          value={days}
-          onChange={setDays}
-          required
-        />
-        {keepSeconds > 0 && (
-          <Text size="sm" fw={600}>
-            {t('deletes', {
-              at: format.dateTime(Date.now() + keepSeconds * 1000, { dateStyle: 'long', timeStyle: 'short' }),
-            })}
-          </Text>
-        )}
-        <Refusal error={error} />
-        <DialogButtons onClose={onClose} type="submit" color="red" loading={fetching}>
-          {t('end.does')}
-        </DialogButtons>
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={t('end.title', { name: course.name })}
+      what={t('end.what')}
+      does={t('end.does')}
+      isNarrow
+      isDanger
+      act={() => end({ course: course.id, keepSeconds })}
+      onClose={onClose}
+    >
+      <QuantityInput
+        kind="whole"
+        label={t('end.keepDays')}
+        min={1}
+        max={1830}
+        value={days}
+        onChange={setDays}
+        required
+      />
+      {keepSeconds > 0 && (
+        <Strong>
+          {t('deletes', {
+            at: format.dateTime(Date.now() + keepSeconds * 1000, { dateStyle: 'long', timeStyle: 'short' }),
+          })}
+        </Strong>
+      )}
+    </FormDialog>
   );
 }

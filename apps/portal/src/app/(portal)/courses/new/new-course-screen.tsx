@@ -1,17 +1,6 @@
 'use client';
 import { suggestName } from '@drvs/input';
-import {
-  Anchor,
-  Button,
-  Checkbox,
-  Flex,
-  NativeSelect,
-  Paper,
-  Skeleton,
-  Stack,
-  Text,
-  TextInput,
-} from '@mantine/core';
+import { Button, Checkbox, Flex, NativeSelect, Paper, Skeleton, Stack, Text, TextInput } from '@mantine/core';
 import { useInputState } from '@mantine/hooks';
 import dynamic from 'next/dynamic';
 import { useLocale, useTranslations } from 'next-intl';
@@ -21,6 +10,7 @@ import { CreateCourseMutation } from '@/graphql/courses';
 import { QuotasQuery } from '@/graphql/departments';
 import { BuildCourseEnvironmentMutation } from '@/graphql/environments';
 import { TemplatesQuery } from '@/graphql/templates';
+import { TextButton } from '@/parts/buttons';
 import { dayOf, endOfDay } from '@/parts/days';
 import { valuesOf } from '@/parts/form-values';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
@@ -65,9 +55,9 @@ export function NewCourseScreen() {
     ({ name }) => name,
   );
   const known = usePolledQuery({ query: TemplatesQuery });
-  const [typedName, setName] = useInputState<string>();
-  const [chosenTenant, setTenant] = useInputState<string>();
-  const [chosenTemplate, setTemplate] = useInputState<string>();
+  const [typedName, setName] = useInputState<string | undefined>(undefined);
+  const [chosenTenant, setTenant] = useInputState<string | undefined>(undefined);
+  const [chosenTemplate, setTemplate] = useInputState<string | undefined>(undefined);
   const [lastDay, setLastDay] = useInputState('');
   const [perTeam, setPerTeam] = useInputState(false);
   const [invite, setInvite] = useState('links');
@@ -154,9 +144,9 @@ export function NewCourseScreen() {
           required
         />
         {!isTeacher && (
-          <Anchor component="button" type="button" size="sm" py={2} onClick={() => setAddingTemplate(true)}>
+          <TextButton size="sm" py={2} onClick={() => setAddingTemplate(true)}>
             {tTemplates('create')}
-          </Anchor>
+          </TextButton>
         )}
       </div>
       <TextInput

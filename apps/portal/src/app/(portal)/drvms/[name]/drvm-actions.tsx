@@ -51,21 +51,17 @@ export default function DrvmActions({
     (access === 'owner' &&
       !!home?.personalQuota &&
       !home.drvms.some((each) => each.id === drvm.id && each.course));
-  const [isDeleting, setDeleting] = useState(false);
-  const [isStopping, setStopping] = useState(false);
-  const [isSharing, setSharing] = useState(false);
-  const [isResizing, setResizing] = useState(false);
-  const [isResumingPart, setResumingPart] = useState(false);
-  const [isSettling, setSettling] = useState(false);
+  const [asked, setAsked] = useState<'delete' | 'stop' | 'share' | 'resize' | 'resumePart' | 'settings'>();
+  const close = (): void => setAsked(undefined);
   const [, start] = useMutation(StartDrvmMutation);
   const [, suspend] = useMutation(SuspendDrvmMutation);
   const [, remove] = useMutation(DeleteDrvmMutation);
 
   const begun = async (
-    asked: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
+    request: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
     failed: string,
   ) => {
-    const { error, data: response } = await asked;
+    const { error, data: response } = await request;
     if (error) notifyFailure(failed, error);
     else setOperation(Object.values(response ?? {})[0]?.id ?? null);
   };
@@ -73,7 +69,7 @@ export default function DrvmActions({
   const startDrvm = () => begun(start({ id }), t('startFailed'));
   const suspendDrvm = () => begun(suspend({ id }), t('suspendFailed'));
   const deleteDrvm = () => {
-    setDeleting(false);
+    close();
     return begun(remove({ id }), t('deleteFailed'));
   };
 
@@ -93,7 +89,7 @@ export default function DrvmActions({
           </MenuItem>
         )}
         {kind && drvm.suspended && (
-          <MenuItem icon={IconPlayerPlay} onClick={() => setResumingPart(true)}>
+          <MenuItem icon={IconPlayerPlay} onClick={() => setAsked('resumePart')}>
             {t(kind.pooledFiles ? 'withoutTasks.title' : 'withoutPrograms.title')}…
           </MenuItem>
         )}
@@ -103,19 +99,19 @@ export default function DrvmActions({
           </MenuItem>
         )}
         {(drvm.state !== 'stopped' || drvm.suspended) && (
-          <MenuItem icon={IconPlayerStop} onClick={() => setStopping(true)}>
+          <MenuItem icon={IconPlayerStop} onClick={() => setAsked('stop')}>
             {t(drvm.suspended ? 'discard' : 'stop')}
           </MenuItem>
         )}
-        <MenuItem icon={IconShare} onClick={() => setSharing(true)}>
+        <MenuItem icon={IconShare} onClick={() => setAsked('share')}>
           {tSharing('menu')}
         </MenuItem>
         {access === 'admin' && (
           <>
-            <MenuItem icon={IconArrowsMaximize} onClick={() => setResizing(true)}>
+            <MenuItem icon={IconArrowsMaximize} onClick={() => setAsked('resize')}>
               {t('resize')}
             </MenuItem>
-            <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setSettling(true)}>
+            <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setAsked('settings')}>
               {t('settings')}
             </MenuItem>
           </>
@@ -123,27 +119,25 @@ export default function DrvmActions({
         {mayDelete && (
           <>
             <hr />
-            <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
+            <MenuItem isDanger icon={IconTrash} onClick={() => setAsked('delete')}>
               {t('delete')}
             </MenuItem>
           </>
         )}
       </Menu>
-      {isResumingPart && (
+      {asked === 'resumePart' && (
         <PartialResumeDialog
           id={id}
           isPerTask={kind?.pooledFiles === true}
           onStarted={setOperation}
-          onClose={() => setResumingPart(false)}
+          onClose={close}
         />
       )}
-      {isStopping && <StopDialog drvm={drvm} onStarted={setOperation} onClose={() => setStopping(false)} />}
-      {isSharing && <SharingDialog drvm={drvm} onClose={() => setSharing(false)} />}
-      {isSettling && <SettingsDialog drvm={drvm.id} name={drvm.name} onClose={() => setSettling(false)} />}
-      {isResizing && <ResizeDialog drvm={drvm} onClose={() => setResizing(false)} />}
-      {isDeleting && (
-        <DeleteDialog name={drvm.name} onClose={() => setDeleting(false)} onConfirm={deleteDrvm} />
-      )}
+      {asked === 'stop' && <StopDialog drvm={drvm} onStarted={setOperation} onClose={close} />}
+      {asked === 'share' && <SharingDialog drvm={drvm} onClose={close} />}
+      {asked === 'settings' && <SettingsDialog drvm={drvm.id} name={drvm.name} onClose={close} />}
+      {asked === 'resize' && <ResizeDialog drvm={drvm} onClose={close} />}
+      {asked === 'delete' && <DeleteDialog name={drvm.name} onClose={close} onConfirm={deleteDrvm} />}
     </>
   );
 }

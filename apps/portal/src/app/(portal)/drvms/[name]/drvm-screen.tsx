@@ -8,6 +8,7 @@ import { useEffect, useState } from 'react';
 import { useSubscription } from 'urql';
 import type { DrvmDetailQuery, ProcessFieldsFragment as Process } from '@/gen/graphql';
 import { EndedProcessesQuery, ProcessesSubscription } from '@/graphql/drvm';
+import { ActionButton } from '@/parts/buttons';
 import { LiveBadge } from '@/parts/live-badge';
 import { OperationProgress } from '@/parts/operation-progress';
 import { Heading, Note } from '@/parts/small';
@@ -151,22 +152,14 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
               </Button>
             )}
             {kind?.logins && mayRun && (isUsable || mayManage) && (
-              <Button
-                variant="light"
-                leftSection={<IconApps size={16} aria-hidden />}
-                onClick={() => setOpeningApplication(true)}
-              >
+              <ActionButton icon={IconApps} variant="light" onClick={() => setOpeningApplication(true)}>
                 {t('applications')}
-              </Button>
+              </ActionButton>
             )}
             {mayRun && isUsable && (
-              <Button
-                variant="light"
-                leftSection={<IconPlayerPlay size={16} aria-hidden />}
-                onClick={() => setRunning(true)}
-              >
+              <ActionButton icon={IconPlayerPlay} variant="light" onClick={() => setRunning(true)}>
                 {t('run')}
-              </Button>
+              </ActionButton>
             )}
           </Group>
         </Group>

@@ -1,5 +1,5 @@
 'use client';
-import { Alert, Button, Group, Paper, Text } from '@mantine/core';
+import { Alert, Group, Paper, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
@@ -9,7 +9,7 @@ import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ScrollBox } from '@/parts/scroll-box';
-import { Detail, Heading } from '@/parts/small';
+import { Detail, Heading, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
@@ -58,14 +58,9 @@ export default function GuestsPanel({
                 <td>
                   <Group gap="xs">
                     {(guest.state === 'off' ? ACTIONS_WHILE_OFF : ACTIONS).map((action) => (
-                      <Button
-                        key={action}
-                        size="compact-sm"
-                        variant="light"
-                        onClick={() => setAsked({ guest: guest.name, action })}
-                      >
+                      <SmallButton key={action} onClick={() => setAsked({ guest: guest.name, action })}>
                         {t(`${action}.does`)}
-                      </Button>
+                      </SmallButton>
                     ))}
                   </Group>
                 </td>

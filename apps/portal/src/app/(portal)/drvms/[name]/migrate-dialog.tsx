@@ -8,7 +8,7 @@ import { MigrateProcessMutation, MigrationPreviewQuery } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
 import { Dialog } from '@/parts/dialog';
 import { Refusal } from '@/parts/refusal';
-import { Detail } from '@/parts/small';
+import { Detail, Strong } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 type Slice = NonNullable<DrvmDetailQuery['drvm']>['slices'][number];
@@ -125,9 +125,9 @@ export default function MigrateDialog({
                   <Group wrap="nowrap" align="flex-start" opacity={isHere || !isUp ? 0.55 : 1}>
                     <Radio.Indicator disabled={isHere || !isUp} />
                     <div>
-                      <Text fw={600} size="sm">
+                      <Strong>
                         {slice.node} {isHere && `· ${t('here')}`} {!isUp && `· ${t('notRunning')}`}
-                      </Text>
+                      </Strong>
                       <Detail className="numeric">
                         {t('load', {
                           used: amount('cpu', slice.usedCpu),

@@ -1,6 +1,6 @@
 'use client';
 import { type Localizable } from '@drvs/contracts/localizable';
-import { ActionIcon, Button, Group, Text, UnstyledButton } from '@mantine/core';
+import { ActionIcon, Group, Text, UnstyledButton } from '@mantine/core';
 import { IconArrowsExchange, IconX } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -10,6 +10,7 @@ import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
 import { KillProcessMutation } from '@/graphql/drvm';
 import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
+import { ActionButton } from '@/parts/buttons';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { notifyDone } from '@/parts/notify';
 import { Detail } from '@/parts/small';
@@ -203,15 +204,16 @@ const Row = memo(function Row({
         <td>
           <Group gap={4} wrap="nowrap">
             {mayMigrate && (
-              <Button
+              <ActionButton
+                icon={IconArrowsExchange}
+                iconSize={14}
                 size="compact-xs"
                 variant="light"
-                leftSection={<IconArrowsExchange size={14} aria-hidden />}
                 onClick={() => onMigrate(process.pid)}
                 aria-label={t('migrateThis', { pid: process.pid })}
               >
                 {t('migrate')}
-              </Button>
+              </ActionButton>
             )}
             {isProgram(process) && (
               <ActionIcon

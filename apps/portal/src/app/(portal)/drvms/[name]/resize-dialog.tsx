@@ -3,7 +3,7 @@ import { Checkbox, Group, List, SimpleGrid, Skeleton, Text } from '@mantine/core
 import { useDebouncedValue } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useEffect, useState } from 'react';
-import { type CombinedError, useMutation } from 'urql';
+import { useMutation } from 'urql';
 import type { DrvmDetailQuery, ResizeDrvmInput } from '@/gen/graphql';
 import { PlanResizeMutation, ResizeDrvmMutation } from '@/graphql/resize';
 import { useAmounts } from '@/parts/amounts';
@@ -13,7 +13,7 @@ import { DialogButtons, Form } from '@/parts/form';
 import { Outages } from '@/parts/outages';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Rejected } from '@/parts/rejected';
-import { Detail, Note } from '@/parts/small';
+import { Detail, Note, Strong } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 import { useNodeNames } from '@/parts/use-cluster-map';
 import { useWords } from '@/parts/use-words';
@@ -51,8 +51,7 @@ export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: (
   const [chosen, setChosen] = useState<string[]>(before.nodes);
   const [planned, plan] = useMutation(PlanResizeMutation);
   const [resizing, resize] = useMutation(ResizeDrvmMutation);
-  const [operation, setOperation] = useState<string | null>(null);
-  const [refusal, setRefusal] = useState<CombinedError | null>(null);
+  const operation = resizing.data?.resizeDrvm.id ?? null;
   const [previewed, setPreviewed] = useState<number | null>(null);
 
   const addNodes = chosen.filter((name) => !before.nodes.includes(name));
@@ -79,18 +78,12 @@ export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: (
     });
   }, [id, generation, wished, asksSomething, operation, plan]);
 
-  const submit = async () => {
-    setRefusal(null);
-    const response = await resize({ id, generation: previewed, input });
-    if (response.error) setRefusal(response.error);
-    else setOperation(response.data?.resizeDrvm.id ?? null);
-  };
   const steps = planned.data?.planResize.steps ?? [];
   const rejected = planned.data?.planResize.rejected ?? [];
   const names = [...new Set([...before.nodes, ...nodes])].sort(byName);
   return (
     <Dialog title={t('title', { name: drvm.name })} onClose={onClose} size="xl" operation={operation}>
-      <Form onSubmit={submit}>
+      <Form onSubmit={() => resize({ id, generation: previewed, input })}>
         <Text size="sm">{t('what')}</Text>
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 3 }} className="fields">
           <QuantityInput
@@ -149,9 +142,7 @@ export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: (
           </Group>
         </Checkbox.Group>
         <section aria-label={t('preview')} aria-live="polite">
-          <Text fw={600} size="sm" mb={4}>
-            {t('preview')}
-          </Text>
+          <Strong mb={4}>{t('preview')}</Strong>
           {!asksSomething ? (
             <Note>{t('nothing')}</Note>
           ) : planned.error ? (
@@ -177,7 +168,7 @@ export default function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: (
           {previewed !== null && <Rejected title={t('rejected', { count: rejected.length })} of={rejected} />}
         </section>
         {previewed !== null && <Outages of={steps.flatMap(({ outages }) => outages ?? [])} />}
-        {refusal && <Trouble error={refusal} />}
+        {resizing.error && <Trouble error={resizing.error} />}
         <DialogButtons
           onClose={onClose}
           type="submit"

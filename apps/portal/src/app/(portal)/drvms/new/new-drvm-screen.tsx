@@ -59,7 +59,7 @@ export function NewDrvmScreen() {
   const [typedCpu, setCpu] = useState<Quantity | undefined>(Number(written('cpu')) || undefined);
   const [typedMemory, setMemory] = useState<Quantity | undefined>(Number(written('memory')) || undefined);
   const [typedDisk, setDisk] = useState<Quantity>();
-  const [isPersonal, setPersonal] = useInputState<boolean>();
+  const [isPersonal, setPersonal] = useInputState<boolean | undefined>(undefined);
   const [isSite, setSite] = useInputState(false);
   const [chosenPurpose, setPurpose] = useState<Purpose>();
   const [environment, setEnvironment] = useState({ tenant: '', name: '' });
@@ -67,7 +67,7 @@ export function NewDrvmScreen() {
   const [chosenDvos, setDvos] = useState<string>();
   const [chosenImage, setImage] = useInputState('');
   const [replicas, setReplicas] = useInputState('1');
-  const [chosenPolicy, setPolicy] = useInputState<string>();
+  const [chosenPolicy, setPolicy] = useInputState<string | undefined>(undefined);
   const [guests, setGuests] = useState<Quantity>(1);
   const [guestValues, setGuestValues] = useState<GuestValues>({});
   const [chosenOnDemand, setOnDemand] = useState<boolean>();

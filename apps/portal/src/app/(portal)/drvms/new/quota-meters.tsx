@@ -1,12 +1,13 @@
 'use client';
-import { Anchor, SimpleGrid, Text } from '@mantine/core';
+import { SimpleGrid, Text } from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import type { DepartmentFieldsFragment } from '@/gen/graphql';
 import { METRICS, type Metric, useAmounts } from '@/parts/amounts';
+import { TextButton } from '@/parts/buttons';
 import { Meter } from '@/parts/meter';
-import { Detail } from '@/parts/small';
+import { Detail, Strong } from '@/parts/small';
 
 const AskQuotaDialog = dynamic(() => import('../../departments/ask-quota-dialog'), { ssr: false });
 
@@ -29,9 +30,7 @@ export function QuotaMeters({
         const held = used[metric] + asked[metric];
         return (
           <div key={metric}>
-            <Text size="sm" fw={600}>
-              {tMetrics(metric)}
-            </Text>
+            <Strong>{tMetrics(metric)}</Strong>
             {typeof limit === 'number' ? (
               <>
                 <Meter
@@ -45,9 +44,9 @@ export function QuotaMeters({
                 {held > limit && (
                   <Text size="xs" fw={600} role="status">
                     {t('overQuota', { amount: amount(metric, held - limit) })}{' '}
-                    <Anchor component="button" type="button" inherit onClick={() => setAsking(true)}>
+                    <TextButton inherit onClick={() => setAsking(true)}>
                       {t('askMore')}
-                    </Anchor>
+                    </TextButton>
                   </Text>
                 )}
               </>

@@ -1,7 +1,8 @@
 'use client';
-import { Button, CopyButton, Group, Stack, Text } from '@mantine/core';
+import { Button, CopyButton, Group, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { BASE_PATH } from '@/graphql/addresses';
+import { Strong } from '@/parts/small';
 import { asCommand, asGraphql, asRest, type WishedDrvm } from './request-words';
 
 /** The request of the form for who would rather write it, or have a program make it. */
@@ -17,9 +18,7 @@ export default function SameRequest({ wished }: { wished: WishedDrvm }) {
       {Object.entries(words).map(([kind, text]) => (
         <div key={kind}>
           <Group justify="space-between" mb={4}>
-            <Text size="sm" fw={600}>
-              {kind}
-            </Text>
+            <Strong>{kind}</Strong>
             <CopyButton value={text}>
               {({ copied, copy }) => (
                 <Button

@@ -3,7 +3,7 @@ import { Radio, Stack, Text, TextInput } from '@mantine/core';
 import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
-import { type CombinedError, useMutation, useQuery } from 'urql';
+import { type CombinedError, useClient, useQuery } from 'urql';
 import {
   DrainNodeMutation,
   NodePortsQuery,
@@ -17,7 +17,7 @@ import { useDrainLimit } from '@/parts/drain-limit';
 import { DrainPreview } from '@/parts/drain-preview';
 import { DialogButtons } from '@/parts/form';
 import { Outages } from '@/parts/outages';
-import { Note } from '@/parts/small';
+import { Note, Strong } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
@@ -41,15 +41,11 @@ export default function ActionDialog({
   // As it was when it was asked: the node changes while it is carried out.
   const [isForced] = useState(needsForce);
   const isTyped = isForced || action === 'remove';
-  const [operation, setOperation] = useState<string | null>(null);
-  const [error, setError] = useState<CombinedError | null>(null);
-  const [draining, drain] = useMutation(DrainNodeMutation);
-  const [maintaining, maintain] = useMutation(MaintainNodesMutation);
+  const client = useClient();
+  const [{ operation, error }, setOutcome] = useState<{ operation?: string; error?: CombinedError }>({});
+  const [isSending, setSending] = useState(false);
   const { limit, fields } = useDrainLimit();
   const saveJobs = limit.atLimit === 'save';
-  const [restoring, restore] = useMutation(RestoreNodeMutation);
-  const [retiring, retire] = useMutation(RetireNodeMutation);
-  const [switching, switchPower] = useMutation(SwitchNodeMutation);
   const [published] = useQuery({
     query: NodePortsQuery,
     variables: { name },
@@ -63,34 +59,21 @@ export default function ActionDialog({
     name: String(port),
   }));
 
+  const send = () => {
+    if (action === 'drain' && (limit.drainWithinSeconds || saveJobs || limit.suspend))
+      return client.mutation(MaintainNodesMutation, { nodes: [name], staysDrained: true, ...limit });
+    if (action === 'drain') return client.mutation(DrainNodeMutation, { name });
+    if (action === 'restore') return client.mutation(RestoreNodeMutation, { name, mode });
+    if (action === 'remove') return client.mutation(RetireNodeMutation, { name });
+    const [force, open] = [isForced ? typed : null, action === 'on' ? true : null];
+    return client.mutation(SwitchNodeMutation, { node: name, power: action, force, open });
+  };
   const submit = async () => {
-    setError(null);
-    if (action === 'drain' && (limit.drainWithinSeconds || saveJobs || limit.suspend)) {
-      const response = await maintain({ nodes: [name], staysDrained: true, ...limit });
-      if (response.error) setError(response.error);
-      else setOperation(response.data?.maintainNodes.id ?? null);
-    } else if (action === 'drain') {
-      const response = await drain({ name });
-      if (response.error) setError(response.error);
-      else setOperation(response.data?.drainNode.id ?? null);
-    } else if (action === 'restore') {
-      const response = await restore({ name, mode });
-      if (response.error) setError(response.error);
-      else setOperation(response.data?.restoreNodeTo.id ?? null);
-    } else if (action === 'remove') {
-      const response = await retire({ name });
-      if (response.error) setError(response.error);
-      else setOperation(response.data?.retireNode.id ?? null);
-    } else {
-      const response = await switchPower({
-        node: name,
-        power: action,
-        force: isForced ? typed : null,
-        open: action === 'on' ? true : null,
-      });
-      if (response.error) setError(response.error);
-      else setOperation(response.data?.switchNodePower.id ?? null);
-    }
+    setOutcome({});
+    setSending(true);
+    const { data, error } = await send();
+    setSending(false);
+    setOutcome({ error, operation: Object.values<{ id: string }>(data ?? {})[0]?.id });
   };
 
   return (
@@ -120,11 +103,7 @@ export default function ActionDialog({
             </Stack>
           </Radio.Group>
         )}
-        {isForced && (
-          <Text size="sm" fw={600}>
-            {t('off.notDrained')}
-          </Text>
-        )}
+        {isForced && <Strong>{t('off.notDrained')}</Strong>}
         {isTyped && (
           <TextInput label={t('typeName', { name })} value={typed} onChange={setTyped} data-autofocus />
         )}
@@ -133,7 +112,7 @@ export default function ActionDialog({
           onClose={onClose}
           color={action === 'off' || action === 'remove' ? 'red' : undefined}
           onClick={submit}
-          loading={[draining, maintaining, restoring, retiring, switching].some(({ fetching }) => fetching)}
+          loading={isSending}
           disabled={isTyped && typed !== name}
         >
           {t(`${action}.do`)}

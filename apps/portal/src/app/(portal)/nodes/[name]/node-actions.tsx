@@ -1,9 +1,10 @@
 'use client';
-import { Button, Group } from '@mantine/core';
+import { Group } from '@mantine/core';
 import { IconArrowBackUp, IconDoorExit, IconPower } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
+import { ActionButton } from '@/parts/buttons';
 import type { Action } from './action-dialog';
 import { NodeMenu } from './node-menu';
 import type { NodeSetting } from './node-settings';
@@ -52,32 +53,24 @@ export function NodeActions({
     <>
       <Group gap="xs">
         {(!isClosed || state === 'draining') && (
-          <Button
-            variant="default"
-            leftSection={<IconDoorExit size={16} aria-hidden />}
-            onClick={() => setAction('drain')}
-          >
+          <ActionButton icon={IconDoorExit} variant="default" onClick={() => setAction('drain')}>
             {t('drain.do')}
-          </Button>
+          </ActionButton>
         )}
         {isClosed && (
-          <Button
-            variant="default"
-            leftSection={<IconArrowBackUp size={16} aria-hidden />}
-            onClick={() => setAction('restore')}
-          >
+          <ActionButton icon={IconArrowBackUp} variant="default" onClick={() => setAction('restore')}>
             {t('restore.do')}
-          </Button>
+          </ActionButton>
         )}
         {power !== null && hasDriver && (
-          <Button
+          <ActionButton
+            icon={IconPower}
             variant="default"
-            leftSection={<IconPower size={16} aria-hidden />}
             onClick={() => setAction(isOff ? 'on' : 'off')}
             disabled={!SWITCHABLE.includes(power)}
           >
             {t(isOff ? 'on.do' : 'off.do')}
-          </Button>
+          </ActionButton>
         )}
         <NodeMenu
           name={name}

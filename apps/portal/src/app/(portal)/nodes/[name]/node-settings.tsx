@@ -77,7 +77,6 @@ function ListDialog({
   onClose,
 }: Props & { setting: 'labels' | 'taints' | 'traits' }): ReactNode {
   const t = useTranslations('nodeSettings');
-  const tConfirm = useTranslations('confirm');
   const [, setLabels] = useMutation(SetNodeLabelsMutation);
   const [, setTaints] = useMutation(SetNodeTaintsMutation);
   const [, setTraits] = useMutation(SetNodeTraitsMutation);
@@ -97,12 +96,7 @@ function ListDialog({
     return setLabels({ node, labels: [...changes].map(([key, value]) => ({ key, value })) });
   };
   return (
-    <FormDialog
-      title={`${t(`${setting}.does`)}: ${node}`}
-      does={tConfirm('save')}
-      act={act}
-      onClose={onClose}
-    >
+    <FormDialog title={`${t(`${setting}.does`)}: ${node}`} act={act} onClose={onClose}>
       <Textarea
         name="add"
         label={t(`${setting}.does`)}
@@ -117,7 +111,6 @@ function ListDialog({
 
 function InventoryDialog({ node, settings, onClose }: Props): ReactNode {
   const t = useTranslations('nodeSettings.inventory');
-  const tConfirm = useTranslations('confirm');
   const [, save] = useMutation(SetNodeInventoryMutation);
   const { classes } = settings.nodeInventory;
   const act = ({ number }: FormValues) =>
@@ -132,13 +125,7 @@ function InventoryDialog({ node, settings, onClose }: Props): ReactNode {
       })),
     });
   return (
-    <FormDialog
-      title={`${t('does')}: ${node}`}
-      what={t('what')}
-      does={tConfirm('save')}
-      act={act}
-      onClose={onClose}
-    >
+    <FormDialog title={`${t('does')}: ${node}`} what={t('what')} act={act} onClose={onClose}>
       {classes.map(({ class: name, total, reserved, ratio }) => (
         <Group key={name} grow align="flex-end" role="group" aria-label={t(`classes.${name}`, { total })}>
           <Text size="sm" pb={8}>

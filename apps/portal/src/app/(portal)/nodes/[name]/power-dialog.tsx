@@ -36,7 +36,6 @@ export function PowerDialog({
   onClose: () => void;
 }): ReactNode {
   const t = useTranslations('nodeSettings.power');
-  const tConfirm = useTranslations('confirm');
   const [driver, setDriver] = useInputState(nodePower.driver);
   const [, save] = useMutation(SetNodePowerMutation);
   const isSame = driver === nodePower.driver;
@@ -59,7 +58,7 @@ export function PowerDialog({
     });
   };
   return (
-    <FormDialog title={`${t('does')}: ${node}`} does={tConfirm('save')} act={act} onClose={onClose}>
+    <FormDialog title={`${t('does')}: ${node}`} act={act} onClose={onClose}>
       <NativeSelect
         label={t('does')}
         data={[...new Set([nodePower.driver, ...Object.keys(DRIVERS)])]}

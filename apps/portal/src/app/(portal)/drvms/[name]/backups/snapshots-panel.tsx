@@ -16,7 +16,7 @@ import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure, notifyWarning } from '@/parts/notify';
-import { RowMenu } from '@/parts/row-menu';
+import { MenuCell } from '@/parts/row-menu';
 import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
@@ -58,16 +58,14 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
             <tr key={name}>
               <th scope="row">{name}</th>
               {mayChange && (
-                <td>
-                  <RowMenu label={t('actionsOf', { name })}>
-                    <MenuItem icon={IconRestore} onClick={() => setAsked({ name, action: 'restore' })}>
-                      {t('snapshots.restore')}
-                    </MenuItem>
-                    <MenuItem isDanger icon={IconTrash} onClick={() => setAsked({ name, action: 'delete' })}>
-                      {t('snapshots.delete')}
-                    </MenuItem>
-                  </RowMenu>
-                </td>
+                <MenuCell label={t('actionsOf', { name })}>
+                  <MenuItem icon={IconRestore} onClick={() => setAsked({ name, action: 'restore' })}>
+                    {t('snapshots.restore')}
+                  </MenuItem>
+                  <MenuItem isDanger icon={IconTrash} onClick={() => setAsked({ name, action: 'delete' })}>
+                    {t('snapshots.delete')}
+                  </MenuItem>
+                </MenuCell>
               )}
             </tr>
           ))}

@@ -10,6 +10,7 @@ import { DrvmLimitsQuery, RotateDrvmKeysMutation, SetDrvmLimitsMutation } from '
 import { SetDrvmEnvironmentMutation } from '@/graphql/environments';
 import { DrvmNetworkQuery } from '@/graphql/network';
 import { Awaited } from '@/parts/awaited';
+import { EditButton } from '@/parts/buttons';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { Section } from '@/parts/section';
@@ -59,9 +60,7 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
     limited.refresh();
   };
   const edit = (what: typeof asked, title: string): ReactNode => (
-    <SmallButton aria-label={tConfirm('editThis', { name: title })} onClick={() => setAsked(what)}>
-      {tConfirm('edit')}
-    </SmallButton>
+    <EditButton name={title} onClick={() => setAsked(what)} />
   );
   const saveLimits = ({ number, words }: FormValues) =>
     setLimits({
@@ -133,7 +132,6 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
         <FormDialog
           title={t('software')}
           what={t('softwareWhat')}
-          does={tConfirm('save')}
           act={({ text }) => setEnvironment({ ...variables, environment: text('environment') || null })}
           onClose={close}
         >
@@ -142,7 +140,7 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
       )}
       {asked === 'network' && network && <NetworkDialog network={network} onClose={close} />}
       {asked === 'limits' && (
-        <FormDialog title={t('limits')} does={tConfirm('save')} act={saveLimits} onClose={close}>
+        <FormDialog title={t('limits')} act={saveLimits} onClose={close}>
           <TextInput
             name="cpuWeight"
             label={t('cpuWeight')}

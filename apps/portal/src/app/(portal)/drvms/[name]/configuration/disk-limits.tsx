@@ -8,9 +8,9 @@ import type * as Gql from '@/gen/graphql';
 import { DiskPolicyQuery, SetAccountDiskLimitMutation, SetDiskPolicyMutation } from '@/graphql/people';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { EditButton } from '@/parts/buttons';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { Meter } from '@/parts/meter';
-import { SmallButton } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 const MIB = 1024 ** 2;
@@ -106,7 +106,6 @@ function LimitEditor({
   onClose: () => void;
 }): ReactNode {
   const t = useTranslations('accounts.disk');
-  const tConfirm = useTranslations('confirm');
   const [isOpen, setOpen] = useState(false);
   const close = (): void => {
     setOpen(false);
@@ -114,14 +113,11 @@ function LimitEditor({
   };
   return (
     <>
-      <SmallButton aria-label={tConfirm('editThis', { name: title })} onClick={() => setOpen(true)}>
-        {tConfirm('edit')}
-      </SmallButton>
+      <EditButton name={title} onClick={() => setOpen(true)} />
       {isOpen && (
         <FormDialog
           title={title}
           what={what}
-          does={tConfirm('save')}
           act={({ number }) => save(mibOf(number('limitGiB')))}
           onClose={close}
         >

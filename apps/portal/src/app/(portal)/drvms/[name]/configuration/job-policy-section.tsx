@@ -6,10 +6,11 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { JobPolicyQuery, SetJobPolicyMutation } from '@/graphql/people';
 import { Awaited } from '@/parts/awaited';
+import { EditButton } from '@/parts/buttons';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { Section } from '@/parts/section';
-import { Fact, Note, SmallButton } from '@/parts/small';
+import { Fact, Note } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
@@ -29,7 +30,6 @@ const LIMITS = [
 
 export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
   const t = useTranslations('jobPolicy');
-  const tConfirm = useTranslations('confirm');
   const mayManage = allows(useDrvmAccess(drvm), 'manage');
   const { data, error, refresh } = usePolledQuery({ query: JobPolicyQuery, variables: { drvm } });
   const [, setPolicy] = useMutation(SetJobPolicyMutation);
@@ -56,11 +56,7 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
     setEditing(false);
     refresh();
   };
-  const edit = (
-    <SmallButton aria-label={tConfirm('editThis', { name: t('title') })} onClick={() => setEditing(true)}>
-      {tConfirm('edit')}
-    </SmallButton>
-  );
+  const edit = <EditButton name={t('title')} onClick={() => setEditing(true)} />;
   return (
     <Section title={t('title')} aside={mayManage && policy && edit}>
       {policy === undefined ? (
@@ -77,7 +73,7 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
         </Table>
       )}
       {isEditing && (
-        <FormDialog title={t('title')} what={t('what')} does={tConfirm('save')} act={save} onClose={close}>
+        <FormDialog title={t('title')} what={t('what')} act={save} onClose={close}>
           <SimpleGrid cols={{ base: 1, sm: 2 }} style={{ alignItems: 'end' }}>
             {LIMITS.map((name) => (
               <TextInput

@@ -8,6 +8,7 @@ import { type KeyboardEvent, useState } from 'react';
 import { useMutation } from 'urql';
 import { CloseConsoleMutation, ConsolesQuery, OpenConsoleMutation } from '@/graphql/console';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
 import { notifyFailure } from '@/parts/notify';
@@ -127,20 +128,20 @@ function Consoles({
             onChange={(event) => setReading(event.currentTarget.checked ? 'yes' : '')}
           />
           {!isAlone && (
-            <Button
+            <ActionButton
+              icon={IconExternalLink}
               variant="default"
               component={Link}
               href={`${alone}${chosen === null ? '' : `&${CONSOLE}=${chosen}`}`}
               target="_blank"
-              leftSection={<IconExternalLink size={16} aria-hidden />}
             >
               {t('popOut')}
-            </Button>
+            </ActionButton>
           )}
           {mayUse && (
-            <Button leftSection={<IconPlus size={16} aria-hidden />} loading={isOpening} onClick={openOne}>
+            <ActionButton icon={IconPlus} loading={isOpening} onClick={openOne}>
               {t('open')}
-            </Button>
+            </ActionButton>
           )}
         </Group>
       </Group>
@@ -165,13 +166,9 @@ function Consoles({
             ))}
           </div>
           {chosen !== null && state.kind !== 'ended' && (
-            <Button
-              variant="default"
-              leftSection={<IconPhoneOff size={16} aria-hidden />}
-              onClick={() => setClosed(chosen)}
-            >
+            <ActionButton icon={IconPhoneOff} variant="default" onClick={() => setClosed(chosen)}>
               {t('hangUp')}
-            </Button>
+            </ActionButton>
           )}
           {closed !== undefined && (
             <ConfirmDialog

@@ -8,6 +8,7 @@ import { type CombinedError, useClient, useMutation } from 'urql';
 import type { TextFileQuery as QueryData } from '@/gen/graphql';
 import { SaveTextFileMutation, TextFileQuery } from '@/graphql/files';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Dialog } from '@/parts/dialog';
 import { toApiError } from '@/parts/errors';
 import { Refusal } from '@/parts/refusal';
@@ -52,15 +53,15 @@ function Picture({ src, name }: { src: string; name: string }) {
 function Download({ drvm, path }: { drvm: string; path: string }) {
   const t = useTranslations('files');
   return (
-    <Button
+    <ActionButton
+      icon={IconDownload}
       variant="default"
       component="a"
       href={contentOf(drvm, path)}
       download={nameOf(path)}
-      leftSection={<IconDownload size={16} aria-hidden />}
     >
       {t('download')}
-    </Button>
+    </ActionButton>
   );
 }
 
@@ -138,12 +139,14 @@ function Editor({
           />
         )}
         {isStale ? (
-          <Question
-            title={t('changedMeanwhile')}
-            text={t('changedHint')}
-            does={t('reload')}
-            onDo={onReload}
-          />
+          <Alert color="red" role="alert" title={t('changedMeanwhile')}>
+            <Group justify="space-between">
+              {t('changedHint')}
+              <Button size="xs" variant="default" onClick={onReload}>
+                {t('reload')}
+              </Button>
+            </Group>
+          </Alert>
         ) : (
           <Refusal error={error} />
         )}
@@ -162,28 +165,5 @@ function Editor({
         </Group>
       </Stack>
     </Dialog>
-  );
-}
-
-function Question({
-  title,
-  text,
-  does,
-  onDo,
-}: {
-  title: string;
-  text?: string;
-  does: string;
-  onDo: () => void;
-}) {
-  return (
-    <Alert color="red" role="alert" title={title}>
-      <Group justify="space-between">
-        {text}
-        <Button size="xs" variant="default" onClick={onDo}>
-          {does}
-        </Button>
-      </Group>
-    </Alert>
   );
 }

@@ -1,15 +1,5 @@
 'use client';
-import {
-  ActionIcon,
-  Alert,
-  Anchor,
-  Breadcrumbs,
-  Button,
-  FileButton,
-  Group,
-  Stack,
-  Text,
-} from '@mantine/core';
+import { ActionIcon, Alert, Anchor, Breadcrumbs, FileButton, Group, Stack, Text } from '@mantine/core';
 import {
   IconDownload,
   IconEye,
@@ -31,6 +21,7 @@ import { ProfileQuery } from '@/graphql/account';
 import { FilesQuery } from '@/graphql/files';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton, TextButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
@@ -151,8 +142,9 @@ function Files({
     setUnreadable(false);
     if (mayChange) droppedFiles(event.dataTransfer).then(send, () => setUnreadable(true));
   };
+  const close = () => setAsked(null);
   const done = () => {
-    setAsked(null);
+    close();
     refresh();
   };
 
@@ -160,38 +152,30 @@ function Files({
     <Stack gap="md">
       <ScreenHead isTab title={t('title', { name })} what={t('what', { department })}>
         <Group>
-          <Button
+          <ActionButton
+            icon={IconDownload}
             variant="default"
             component="a"
             href={archiveOf(drvm, folder)}
             download
-            leftSection={<IconDownload size={16} aria-hidden />}
           >
             {t('downloadFolder')}
-          </Button>
+          </ActionButton>
           {mayChange && (
             <>
-              <Button
-                variant="default"
-                leftSection={<IconFilePlus size={16} aria-hidden />}
-                onClick={() => setAsked({ about: 'file' })}
-              >
+              <ActionButton icon={IconFilePlus} variant="default" onClick={() => setAsked({ about: 'file' })}>
                 {t('newFile')}
-              </Button>
-              <Button
+              </ActionButton>
+              <ActionButton
+                icon={IconFolderPlus}
                 variant="default"
-                leftSection={<IconFolderPlus size={16} aria-hidden />}
                 onClick={() => setAsked({ about: 'folder' })}
               >
                 {t('newFolder')}
-              </Button>
-              <Button
-                variant="default"
-                leftSection={<IconFolderUp size={16} aria-hidden />}
-                onClick={() => pickFolder(send)}
-              >
+              </ActionButton>
+              <ActionButton icon={IconFolderUp} variant="default" onClick={() => pickFolder(send)}>
                 {t('uploadFolder')}
-              </Button>
+              </ActionButton>
               <FileButton
                 multiple
                 resetRef={resetPicker}
@@ -202,9 +186,9 @@ function Files({
                 }}
               >
                 {(props) => (
-                  <Button {...props} leftSection={<IconUpload size={16} aria-hidden />}>
+                  <ActionButton icon={IconUpload} {...props}>
                     {t('upload')}
-                  </Button>
+                  </ActionButton>
                 )}
               </FileButton>
             </>
@@ -259,15 +243,13 @@ function Files({
           </ListTable>
         )}
       </div>
-      {asked?.about === 'folder' && (
-        <NameDialog drvm={drvm} folder={folder} onClose={() => setAsked(null)} onDone={done} />
-      )}
+      {asked?.about === 'folder' && <NameDialog drvm={drvm} folder={folder} onClose={close} onDone={done} />}
       {asked?.about === 'file' && (
         <NameDialog
           drvm={drvm}
           folder={folder}
           isFile
-          onClose={() => setAsked(null)}
+          onClose={close}
           onDone={(path) => setAsked({ about: 'open', file: { path, kind: 'file' } })}
         />
       )}
@@ -275,13 +257,7 @@ function Files({
         <FileDialog drvm={drvm} path={asked.file.path} mayChange={mayChange} onClose={done} />
       )}
       {asked?.about === 'rename' && (
-        <NameDialog
-          drvm={drvm}
-          folder={folder}
-          path={asked.file.path}
-          onClose={() => setAsked(null)}
-          onDone={done}
-        />
+        <NameDialog drvm={drvm} folder={folder} path={asked.file.path} onClose={close} onDone={done} />
       )}
       {asked?.about === 'remove' && (
         <ConfirmDialog
@@ -289,7 +265,7 @@ function Files({
           what={t(asked.file.kind === 'directory' ? 'removeFolder' : 'removeFile')}
           does={t('remove')}
           act={async () => ({ error: (await remove(drvm, asked.file.path)) ?? undefined })}
-          onClose={() => setAsked(null)}
+          onClose={close}
           onDone={refresh}
         />
       )}
@@ -302,10 +278,8 @@ function Files({
               : asked.names.join(', ')
           }
           does={t('replace')}
-          onClose={() => setAsked(null)}
-          onDone={() => {
-            uploads.send(asked.files);
-          }}
+          onClose={close}
+          onDone={() => uploads.send(asked.files)}
         />
       )}
     </Stack>
@@ -328,11 +302,7 @@ function Place({
   onChoose: (to: { path: string | null }) => void;
 }) {
   if (isHere) return <Text aria-current="page">{name}</Text>;
-  return (
-    <Anchor component="button" type="button" onClick={() => onChoose({ path: path === '/' ? null : path })}>
-      {name}
-    </Anchor>
-  );
+  return <TextButton onClick={() => onChoose({ path: path === '/' ? null : path })}>{name}</TextButton>;
 }
 
 function Row({
@@ -360,9 +330,9 @@ function Row({
         <Group gap="xs" wrap="nowrap" className={classes.name}>
           {isFolder ? <IconFolder size={18} aria-hidden /> : <IconFile size={18} aria-hidden />}
           {isFolder && (
-            <Anchor inherit component="button" type="button" onClick={onEnter}>
+            <TextButton inherit onClick={onEnter}>
               {name}
-            </Anchor>
+            </TextButton>
           )}
           {isFile && (
             <Anchor inherit href={contentOf(drvm, file.path)} download={name}>

@@ -1,10 +1,10 @@
 import { Button, Group, Paper, Progress, Stack, Text } from '@mantine/core';
+import { useWindowEvent } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useRef, useState } from 'react';
 import type { CombinedError } from 'urql';
 import { useAmounts } from '@/parts/amounts';
 import { Refusal } from '@/parts/refusal';
-import { useLeaveWarning } from '@/parts/use-leave-warning';
 import { type Chosen, topNameOf } from './chosen-files';
 import { upload } from './file-requests';
 import { within } from './paths';
@@ -27,7 +27,10 @@ export function useUploads(drvm: string, folder: string, onDone: () => void) {
   const change = (id: number, changes: Partial<Upload>) =>
     setAll((before) => before.map((each) => (each.id === id ? { ...each, ...changes } : each)));
   const drop = (id: number) => setAll((before) => before.filter((each) => each.id !== id));
-  useLeaveWarning(() => all.some(({ error }) => error === null));
+  useWindowEvent(
+    'beforeunload',
+    (event) => all.some(({ error }) => error === null) && event.preventDefault(),
+  );
 
   /** @param chosen one file, or one folder with its contents */
   const sendOne = async (name: string, chosen: readonly Chosen[]) => {

@@ -7,6 +7,7 @@ import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 import { JobsQuery } from '@/graphql/jobs';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { ScreenHead } from '@/parts/screen-head';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -57,9 +58,9 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
           onChange={setUser}
         />
         {mayUse && data && (
-          <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setSubmitting(true)}>
+          <ActionButton icon={IconPlus} onClick={() => setSubmitting(true)}>
             {t('submitJob')}
-          </Button>
+          </ActionButton>
         )}
       </Group>
       {data === undefined ? (

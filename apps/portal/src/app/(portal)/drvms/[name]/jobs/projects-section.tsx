@@ -5,6 +5,8 @@ import { type ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
 import type { ProjectsQuery as QueryData } from '@/gen/graphql';
 import { ProjectsQuery, RemoveProjectMutation, SetProjectMutation } from '@/graphql/jobs';
+import { EditButton } from '@/parts/buttons';
+import { type DialogEnds } from '@/parts/form-dialog';
 import type { FormValues } from '@/parts/form-values';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { FormDialog } from '@/parts/lazy-form-dialog';
@@ -28,7 +30,6 @@ export default function ProjectsSection({
   mayManage: boolean;
 }): ReactNode {
   const t = useTranslations('projects');
-  const tConfirm = useTranslations('confirm');
   const { data, refresh } = usePolledQuery({ query: ProjectsQuery, variables: { drvm } }, REFRESH_MS);
   const [, remove] = useMutation(RemoveProjectMutation);
   const [edited, setEdited] = useState<Project | 'new'>();
@@ -57,12 +58,7 @@ export default function ProjectsSection({
               {mayManage && (
                 <td>
                   <Group gap="xs" wrap="nowrap">
-                    <SmallButton
-                      aria-label={tConfirm('editThis', { name: project.name })}
-                      onClick={() => setEdited(project)}
-                    >
-                      {tConfirm('edit')}
-                    </SmallButton>
+                    <EditButton name={project.name} onClick={() => setEdited(project)} />
                     <SmallButton
                       variant="subtle"
                       aria-label={t('removeThis', { name: project.name })}
@@ -118,15 +114,12 @@ function ProjectDialog({
   project,
   taken,
   ...ends
-}: {
+}: DialogEnds & {
   drvm: string;
   project: Project | undefined;
   taken: readonly string[];
-  onClose: () => void;
-  onDone: () => void;
 }): ReactNode {
   const t = useTranslations('projects');
-  const tConfirm = useTranslations('confirm');
   const format = useFormatter();
   const [, setProject] = useMutation(SetProjectMutation);
   const save = ({ text, words, number, isChecked }: FormValues): ReturnType<typeof setProject> =>
@@ -143,13 +136,7 @@ function ProjectDialog({
       },
     });
   return (
-    <FormDialog
-      title={project?.name ?? t('create')}
-      what={t('what')}
-      does={tConfirm('save')}
-      act={save}
-      {...ends}
-    >
+    <FormDialog title={project?.name ?? t('create')} what={t('what')} act={save} {...ends}>
       {!project && (
         <TextInput
           name="name"

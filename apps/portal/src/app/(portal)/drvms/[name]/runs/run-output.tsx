@@ -10,6 +10,7 @@ import { DeleteRunOutputMutation, RunOutputQuery } from '@/graphql/runs';
 import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { ActionButton } from '@/parts/buttons';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Heading } from '@/parts/small';
 import { Tag } from '@/parts/tag';
@@ -62,15 +63,15 @@ function OutputActions({ drvm, run: { number, state, outputBytes, lostBytes }, o
   if (state !== 'running' && lostBytes === outputBytes) return null;
   return (
     <Group gap="xs" justify="flex-end">
-      <Button
+      <ActionButton
+        icon={IconDownload}
         variant="light"
         component="a"
         href={`${BASE_PATH}/api/v1/drvms/${drvm}/runs/${number}/output`}
         download
-        leftSection={<IconDownload size={16} aria-hidden />}
       >
         {t('download')}
-      </Button>
+      </ActionButton>
       {mayUse && (
         <Button variant="default" onClick={() => setDeleting(true)}>
           {t('deleteOutput')}

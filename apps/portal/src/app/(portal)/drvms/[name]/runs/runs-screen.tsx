@@ -1,10 +1,11 @@
 'use client';
-import { Anchor, Button, Stack } from '@mantine/core';
+import { Button, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { RunsQuery } from '@/graphql/runs';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
+import { TextButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { ListTable } from '@/parts/list-table';
 import { ScreenHead } from '@/parts/screen-head';
@@ -76,9 +77,7 @@ function Runs({ drvm, name }: { drvm: string; name: string }) {
               <tr key={run.number} data-run={run.number}>
                 <td className="numeric">{run.number}</td>
                 <td>
-                  <Anchor
-                    component="button"
-                    type="button"
+                  <TextButton
                     ff="monospace"
                     size="sm"
                     fw={run === chosen ? 700 : undefined}
@@ -93,7 +92,7 @@ function Runs({ drvm, name }: { drvm: string; name: string }) {
                     }}
                   >
                     {run.command}
-                  </Anchor>
+                  </TextButton>
                 </td>
                 <td>
                   <RunResult run={run} />

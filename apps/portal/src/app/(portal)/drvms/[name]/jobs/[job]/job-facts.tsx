@@ -4,7 +4,7 @@ import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useAmounts } from '@/parts/amounts';
 import { Section } from '@/parts/section';
-import { Fact } from '@/parts/small';
+import { Fact, Strong } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { useMoment } from '@/parts/use-moment';
 import type { Job, Report } from './job-types';
@@ -68,11 +68,11 @@ export function JobWait({ job, wait }: { job: Job; wait: NonNullable<Report['wai
   return (
     <Section title={t('page.whyWaits')}>
       <Stack gap="xs">
-        <Text size="sm" fw={600}>
+        <Strong>
           {t('page.reason', {
             text: t.has(`reasons.${reason}`) ? `${t(`reasons.${reason}`)} (${reason})` : reason,
           })}
-        </Text>
+        </Strong>
         <Text size="sm">{lines.filter(Boolean).join(' ')}</Text>
         {needsRoom && (
           <Table

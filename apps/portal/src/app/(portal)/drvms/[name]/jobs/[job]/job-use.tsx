@@ -1,11 +1,11 @@
 'use client';
-import { Alert, SimpleGrid, Stack, Text } from '@mantine/core';
+import { Alert, SimpleGrid, Stack } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import { type ReactNode, useMemo } from 'react';
 import { useAmounts } from '@/parts/amounts';
 import { ChartLegend, HistoryChart } from '@/parts/history-chart';
 import { Section } from '@/parts/section';
-import { Note } from '@/parts/small';
+import { Note, Strong } from '@/parts/small';
 import type { Job, Report } from './job-types';
 
 /** CPU and memory over the job's elapsed time, against its request. */
@@ -92,9 +92,7 @@ function Chart({
   });
   return (
     <div>
-      <Text fw={600} size="sm">
-        {title}
-      </Text>
+      <Strong>{title}</Strong>
       <ChartLegend labels={[t('used'), t('requested')]} />
       <HistoryChart
         label={title}
