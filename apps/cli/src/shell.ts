@@ -5,7 +5,7 @@ import { credentials } from './config-file.js';
 import { EXIT_INTERRUPTED, EXIT_USAGE, Exit, Failure } from './failure.js';
 import { Interrupts } from './interrupts.js';
 import { Progress } from './output/progress.js';
-import { renderFacts, renderTable } from './output/table.js';
+import { type Columns, renderColumns, renderFacts } from './output/table.js';
 
 /** Everything that a command has of the world: streams, environment, the API, signals. */
 export class Shell {
@@ -58,17 +58,9 @@ export class Shell {
     this.out(this.isJson ? `${JSON.stringify(value, null, 2)}\n` : render(value));
   }
 
-  table<T>(items: readonly T[], columns: Readonly<Record<string, (item: T) => string>>, empty: string): void {
-    this.result(items, () => {
-      if (items.length === 0) {
-        this.note(empty);
-        return '';
-      }
-      return renderTable(
-        Object.keys(columns),
-        items.map((item) => Object.values(columns).map((column) => column(item))),
-      );
-    });
+  table<T>(items: readonly T[], empty: string, columns: Columns<T>): void {
+    if (items.length === 0 && !this.isJson) this.note(empty);
+    else this.result(items, () => renderColumns(items, columns));
   }
 
   facts<T>(value: T, facts: readonly (readonly [string, string | null | undefined])[]): void {
@@ -88,23 +80,20 @@ export class Shell {
         exitCode: EXIT_USAGE,
       });
     }
-    using lines = createInterface({ input: this.stdin, output: this.stderr });
-    const reply = await lines.question(`${question} [y/N] `, { signal: this.#untilInterrupted(lines) });
-    if (!/^y(es)?$/i.test(reply.trim())) throw new Exit(1);
+    if (!(await this.agrees(question))) throw new Exit(1);
+  }
+
+  async agrees(question: string): Promise<boolean> {
+    return /^y(es)?$/i.test(await this.ask(`${question} [y/N] `));
   }
 
   async ask(question: string): Promise<string> {
     using lines = createInterface({ input: this.stdin, output: this.stderr });
-    return (await lines.question(question, { signal: this.#untilInterrupted(lines) })).trim();
-  }
-
-  #untilInterrupted(lines: { on(event: 'SIGINT', listener: () => void): unknown }): AbortSignal {
-    const abort = new AbortController();
     lines.on('SIGINT', () => {
       this.note('');
       this.exit(EXIT_INTERRUPTED);
     });
-    return abort.signal;
+    return (await lines.question(question)).trim();
   }
 
   /** Reads a secret from the terminal without showing it. */
@@ -170,7 +159,7 @@ export class Shell {
     onAwaited?: (view: OperationView) => Promise<void>,
   ): Promise<OperationView> {
     const { api } = this;
-    const progress = this.progress();
+    using progress = this.progress();
     using _ = this.interrupts.take((_signal, _count) => {
       progress.clear();
       this.note(`${operation.kind} of ${operation.subject} continues as operation ${operation.id}`);
@@ -184,18 +173,14 @@ export class Shell {
       progress.show(`${view.kind} ${view.subject}${step ? `: ${step.name}` : ''}`, view.progress);
     };
     show(operation);
-    try {
-      return await api.wait(operation.id, {
-        onProgress: async (view) => {
-          if (!onAwaited || !view.awaits?.length) return show(view);
-          progress.clear();
-          await onAwaited(view);
-        },
-        pollSeconds: this.stderr.isTTY || onAwaited ? 1 : 20,
-      });
-    } finally {
-      progress.clear();
-    }
+    return await api.wait(operation.id, {
+      onProgress: async (view) => {
+        if (!onAwaited || !view.awaits?.length) return show(view);
+        progress.clear();
+        await onAwaited(view);
+      },
+      pollSeconds: this.stderr.isTTY || onAwaited ? 1 : 20,
+    });
   }
 }
 

@@ -31,10 +31,7 @@ export async function attach(
   let end: OutputEnd;
   try {
     using _ = forwardSignals(shell, api, id, signal);
-    if (input !== null) {
-      await process.assertTakesInput();
-      process.sendInput(input).catch(fail);
-    }
+    if (input !== null) process.sendInput(input).catch(fail);
     end = await followOutput(api, id, sink, {
       follow: true,
       attached: true,

@@ -6,7 +6,6 @@ import { DrvsError, MAX_INPUT_BYTES } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { type ApiClient, FOLLOW_RETRY_MS, type ProcessId, sleep } from '../api/client.js';
 import { isTransient } from '../api/output-stream.js';
-import { Failure } from '../failure.js';
 
 const RETRY_PAUSE_MS = 500;
 const NO_BYTES = Buffer.alloc(0);
@@ -30,17 +29,6 @@ export class AttachedProcess {
       // An older DRVS has no flow control; what it drops is reported at the end.
       if (DrvsError.from(error).code !== 'NotFound') throw error;
     }
-  }
-
-  /** An older DRVS ignores `attach` and gives the process empty input, which must not pass for a success. */
-  async assertTakesInput(): Promise<void> {
-    await this.#send(NO_BYTES, false).catch((cause: unknown) => {
-      if (DrvsError.from(cause).code !== 'NotFound') throw cause;
-      throw new Failure('StateConflict', 'this DRVM cannot stream standard input', {
-        hint: 'If DRVS was upgraded while it ran, stop and start the DRVM. Or use --stdin FILE.',
-        cause,
-      });
-    });
   }
 
   /** Sends input as it comes; what arrives during a request goes with the next one. */

@@ -23,19 +23,15 @@ export function registerAccount(program: Command, shell: Shell): void {
     .description('list the people who have used a DRVM, and their use of its disk')
     .argument('<drvm>')
     .action(async (drvm: string) =>
-      shell.table(
-        (await shell.api.get('/drvms/{drvm}/accounts', { drvm })).items,
-        {
-          NAME: ({ name }) => name,
-          UID: ({ uid }) => String(uid),
-          HOME: ({ home }) => home,
-          STATE: ({ state }) => state,
-          DISK: (account) => `${sizeOf(account.diskUsedBytes)}${isOver(account) ? ' (over)' : ''}`,
-          ALLOWED: ({ diskAllowedBytes }) => sizeOf(diskAllowedBytes),
-          LIMIT: ({ diskLimitMiB }) => (diskLimitMiB ? formatMiB(diskLimitMiB) : 'default'),
-        },
-        'no personal accounts',
-      ),
+      shell.table((await shell.api.get('/drvms/{drvm}/accounts', { drvm })).items, 'no personal accounts', {
+        NAME: 'name',
+        UID: 'uid',
+        HOME: 'home',
+        STATE: 'state',
+        DISK: (account) => `${sizeOf(account.diskUsedBytes)}${isOver(account) ? ' (over)' : ''}`,
+        ALLOWED: ({ diskAllowedBytes }) => sizeOf(diskAllowedBytes),
+        LIMIT: ({ diskLimitMiB }) => (diskLimitMiB ? formatMiB(diskLimitMiB) : 'default'),
+      }),
     );
 
   accounts

@@ -28,42 +28,34 @@ export function registerAlert(program: Command, shell: Shell): void {
     .description('list unresolved alerts')
     .addOption(new Option('--state <state>').choices(['pending', 'firing', 'resolved']))
     .action(async (options: { state?: AlertView['state'] }) => {
-      shell.table(
-        await shell.api.list('/alerts', { query: options, max: LISTED }),
-        {
-          ID: ({ id }) => id,
-          SEVERITY: ({ severity }) => severity,
-          RULE: ({ rule }) => rule,
-          SUBJECT: ({ subject }) => subject,
-          STATE: ({ state, silencedUntil }) =>
-            silencedUntil && Date.parse(silencedUntil) > Date.now() ? `${state} (silenced)` : state,
-          VALUE: ({ value }) => (value === null ? '-' : String(Math.round(value * 100) / 100)),
-          SINCE: ({ since }) => formatAgo(since, Date.now()),
-        },
-        'no alerts',
-      );
+      shell.table(await shell.api.list('/alerts', { query: options, max: LISTED }), 'no alerts', {
+        ID: 'id',
+        SEVERITY: 'severity',
+        RULE: 'rule',
+        SUBJECT: 'subject',
+        STATE: ({ state, silencedUntil }) =>
+          silencedUntil && Date.parse(silencedUntil) > Date.now() ? `${state} (silenced)` : state,
+        VALUE: ({ value }) => (value === null ? '-' : String(Math.round(value * 100) / 100)),
+        SINCE: ({ since }) => formatAgo(since, Date.now()),
+      });
     });
 
   alert
     .command('rules')
     .description('list alert rules')
     .action(async () => {
-      shell.table(
-        await shell.api.list('/alert-rules'),
-        {
-          NAME: ({ name }) => name,
-          METRIC: ({ metric }) => metric,
-          FIRES: ({ comparison, threshold }) => `${comparison} ${threshold}`,
-          CLEARS: ({ clearThreshold }) => String(clearThreshold),
-          FOR: ({ forSeconds }) => `${forSeconds}s`,
-          SEVERITY: ({ severity }) => severity,
-          SUBJECT: ({ subject }) => subject ?? '*',
-          DEPARTMENT: ({ tenant }) => tenant ?? '-',
-          NOTIFIES: ({ mailTo, webhooks }) => [...mailTo, ...webhooks].join(',') || '-',
-          ENABLED: ({ enabled }) => (enabled ? 'yes' : 'no'),
-        },
-        'no rules',
-      );
+      shell.table(await shell.api.list('/alert-rules'), 'no rules', {
+        NAME: 'name',
+        METRIC: 'metric',
+        FIRES: ({ comparison, threshold }) => `${comparison} ${threshold}`,
+        CLEARS: 'clearThreshold',
+        FOR: ({ forSeconds }) => `${forSeconds}s`,
+        SEVERITY: 'severity',
+        SUBJECT: ({ subject }) => subject ?? '*',
+        DEPARTMENT: 'tenant',
+        NOTIFIES: ({ mailTo, webhooks }) => [...mailTo, ...webhooks].join(',') || '-',
+        ENABLED: ({ enabled }) => (enabled ? 'yes' : 'no'),
+      });
     });
 
   const fields = (command: Command): Command =>

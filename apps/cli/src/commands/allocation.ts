@@ -2,7 +2,7 @@ import type { CandidatesView, CandidateView, ExplanationView } from '@drvs/contr
 import { parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderFacts, renderSection, renderTable } from '../output/table.js';
 import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerImport } from './drvm-import.js';
@@ -101,19 +101,15 @@ function registerQueue(program: Command, shell: Shell): void {
     .description('list queued requests in admission order')
     .action(async () => {
       const { items } = await shell.api.get('/queue');
-      shell.table(
-        items,
-        {
-          '#': ({ position }) => String(position ?? '-'),
-          ID: ({ id }) => id,
-          NAME: ({ name }) => name,
-          DEPARTMENT: ({ tenant }) => tenant,
-          STATE: ({ state }) => state,
-          SINCE: ({ createdAt }) => formatAgo(createdAt, Date.now()),
-          REASON: ({ reason }) => reason,
-        },
-        'the queue is empty',
-      );
+      shell.table(items, 'the queue is empty', {
+        '#': 'position',
+        ID: 'id',
+        NAME: 'name',
+        DEPARTMENT: 'tenant',
+        STATE: 'state',
+        SINCE: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+        REASON: 'reason',
+      });
     });
   queue
     .command('show')
@@ -179,9 +175,5 @@ function renderExplanation(view: ExplanationView): string {
     ['Hint', hint],
     ['Best', best && sliceWords(best)],
   ]);
-  if (rules.length === 0) return facts;
-  return `${facts}\n${renderTable(
-    ['NODES', 'REASON', 'REMEDY'],
-    rules.map(({ nodes, words, change }) => [String(nodes), words, change]),
-  )}`;
+  return facts + renderSection('', rules, { NODES: 'nodes', REASON: 'words', REMEDY: 'change' });
 }

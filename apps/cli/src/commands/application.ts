@@ -39,16 +39,12 @@ export function registerApplication(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .action(async (drvm: string) => {
       const { items } = await shell.api.get('/drvms/{drvm}/applications', { drvm });
-      shell.table(
-        items,
-        {
-          NAME: ({ name }) => name,
-          TITLE: ({ title }) => title,
-          STATE: ({ state, isOutdated }) => (isOutdated ? `${state}, needs a restart` : state),
-          JOB: ({ job }) => job ?? '-',
-        },
-        'no applications',
-      );
+      shell.table(items, 'no applications', {
+        NAME: 'name',
+        TITLE: 'title',
+        STATE: ({ state, isOutdated }) => (isOutdated ? `${state}, needs a restart` : state),
+        JOB: 'job',
+      });
     });
   app
     .command('open')
@@ -94,18 +90,14 @@ export function registerWake(drvms: Command, shell: Shell): void {
 }
 
 async function untilReady(shell: Shell, step: () => Promise<StartProgressView>): Promise<StartProgressView> {
-  const progress = shell.progress();
-  try {
-    for (; ; await sleep(POLL_MS)) {
-      const view = await step();
-      if (view.state === 'ready') return view;
-      progress.show(
-        view.job
-          ? `waiting in the queue as job ${view.job} (${view.reason}); the job stays if you interrupt this`
-          : `${WORDS[view.state]}${view.position === null ? '' : `, at place ${view.position} in the line`}`,
-      );
-    }
-  } finally {
-    progress.clear();
+  using progress = shell.progress();
+  for (; ; await sleep(POLL_MS)) {
+    const view = await step();
+    if (view.state === 'ready') return view;
+    progress.show(
+      view.job
+        ? `waiting in the queue as job ${view.job} (${view.reason}); the job stays if you interrupt this`
+        : `${WORDS[view.state]}${view.position === null ? '' : `, at place ${view.position} in the line`}`,
+    );
   }
 }

@@ -53,14 +53,14 @@ export function registerAssignment(program: Command, shell: Shell): void {
     .action(async (course: string) =>
       shell.table(
         (await shell.api.get('/courses/{course}/assignments', { course })).items,
-        {
-          NAME: ({ name }) => name,
-          FOLDER: ({ path }) => path,
-          DUE: ({ dueAt }) => formatInstant(dueAt),
-          COPIES: ({ copies }) => String(copies),
-          CHANGED: ({ changed }) => String(changed),
-        },
         'no assignments',
+        {
+          NAME: 'name',
+          FOLDER: 'path',
+          DUE: ({ dueAt }) => formatInstant(dueAt),
+          COPIES: 'copies',
+          CHANGED: 'changed',
+        },
       ),
     );
 
@@ -73,8 +73,9 @@ export function registerAssignment(program: Command, shell: Shell): void {
             assignment,
           })
         ).items,
+        'the course has no students',
         {
-          FOLDER: ({ folder }) => folder,
+          FOLDER: 'folder',
           DUE: ({ dueAt }) => formatInstant(dueAt),
           COPY: ({ isPending, copy }) => (isPending ? 'pending' : outcomeOf(copy)),
           FILES: ({ copy }) => String(copy?.files ?? '-'),
@@ -83,7 +84,6 @@ export function registerAssignment(program: Command, shell: Shell): void {
           PEOPLE: ({ users }) => users.join(', ') || '-',
           DETAIL: ({ copy }) => copy?.detail ?? '',
         },
-        'the course has no students',
       ),
   );
 
@@ -184,23 +184,19 @@ export function registerAssignment(program: Command, shell: Shell): void {
         );
         if (!shell.isJson) shell.note(`saved ${file}`);
       }
-      shell.table(
-        items,
-        {
-          COURSE: ({ course }) => course,
-          ASSIGNMENT: ({ assignment }) => assignment,
-          COPIED: ({ copy }) => copy?.at ?? 'pending',
-          FILES: ({ copy }) => String(copy?.files ?? '-'),
-          RETURNED: ({ feedback }) =>
-            feedback?.attachments.length
-              ? 'files (--download)'
-              : feedback?.files.length
-                ? feedback.folder
-                : '-',
-          COMMENT: ({ feedback }) => feedback?.comment ?? '',
-        },
-        'no deadline of yours has passed',
-      );
+      shell.table(items, 'no deadline of yours has passed', {
+        COURSE: 'course',
+        ASSIGNMENT: 'assignment',
+        COPIED: ({ copy }) => copy?.at ?? 'pending',
+        FILES: ({ copy }) => String(copy?.files ?? '-'),
+        RETURNED: ({ feedback }) =>
+          feedback?.attachments.length
+            ? 'files (--download)'
+            : feedback?.files.length
+              ? feedback.folder
+              : '-',
+        COMMENT: ({ feedback }) => feedback?.comment ?? '',
+      });
     });
 
   command('delete', 'delete an assignment with its copies')

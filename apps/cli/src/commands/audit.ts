@@ -62,9 +62,5 @@ async function archive(shell: Shell, ageSeconds: number): Promise<void> {
     if (made.file !== null) archives.push(made);
     hasMore = made.hasMore;
   }
-  shell.table(
-    archives,
-    { ENTRIES: ({ entries }) => String(entries), HOST: ({ host }) => host, FILE: ({ file }) => file ?? '-' },
-    `no entries before ${before}`,
-  );
+  shell.table(archives, `no entries before ${before}`, { ENTRIES: 'entries', HOST: 'host', FILE: 'file' });
 }

@@ -319,21 +319,17 @@ function originOf({ isForeign, isScheduled, replacedBy, keptUntil }: BackupView)
 }
 
 function showBackups(shell: Shell, backups: readonly BackupView[]): void {
-  shell.table(
-    backups,
-    {
-      ID: ({ id }) => id,
-      OF: subjectOf,
-      CREATED: ({ createdAt }) => `${createdAt.slice(0, 19)}Z`,
-      FILES: ({ files }) => String(files),
-      SIZE: ({ bytes }) => formatBytes(bytes),
-      STATE: ({ state }) => state,
-      ORIGIN: originOf,
-      READ: ({ bytes, readBytes = bytes }) => formatBytes(readBytes),
-      'KEPT UNTIL': ({ keptUntil }) => (keptUntil ? `${keptUntil.slice(0, 16)}Z` : ''),
-    },
-    'no backups; create one with `drvs backup create DRVM`',
-  );
+  shell.table(backups, 'no backups; create one with `drvs backup create DRVM`', {
+    ID: 'id',
+    OF: subjectOf,
+    CREATED: ({ createdAt }) => `${createdAt.slice(0, 19)}Z`,
+    FILES: 'files',
+    SIZE: ({ bytes }) => formatBytes(bytes),
+    STATE: 'state',
+    ORIGIN: originOf,
+    READ: ({ bytes, readBytes = bytes }) => formatBytes(readBytes),
+    'KEPT UNTIL': ({ keptUntil }) => (keptUntil ? `${keptUntil.slice(0, 16)}Z` : ''),
+  });
 }
 
 /** The backup that an operation has made, after its warnings. */

@@ -6,6 +6,7 @@ import { followOutput } from '../api/output-stream.js';
 import { Uploads } from '../api/upload.js';
 import { assertComplete, sinkOf } from '../attach/output-sink.js';
 import { Exit, Failure, usage } from '../failure.js';
+import { type Columns } from '../output/table.js';
 import { formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { collectEnv, resolveProgram, resolveStdin } from './run.js';
@@ -103,7 +104,7 @@ export function registerBatch(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .action(async (drvm: string) => {
       const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm });
-      shell.table(rows, JOB_COLUMNS, 'no jobs');
+      shell.table(rows, 'no jobs', JOB_COLUMNS);
     });
 
   batch
@@ -126,10 +127,10 @@ function exitCodeOf(shell: Shell, job: number, exit: ExitStatus | null): number 
   return exit.exitCode;
 }
 
-const JOB_COLUMNS: Readonly<Record<string, (row: ProcessRow) => string>> = {
-  JOB: ({ pid }) => String(pid),
+const JOB_COLUMNS: Columns<ProcessRow> = {
+  JOB: 'pid',
   NODE: ({ node }) => node || '-',
   STATE: ({ state }) => (state === 'starting' ? 'queued' : state),
   SINCE: ({ startedAt }) => formatMs(Date.now() - Date.parse(startedAt)),
-  COMMAND: ({ command }) => command,
+  COMMAND: 'command',
 };

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import type { ConsoleId } from '../api/client.js';
 import { ConsoleLink } from '../api/console-link.js';
 import { EXIT_INTERRUPTED, Exit } from '../failure.js';
+import { type Columns } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { EscapeKeys } from './escape-keys.js';
 
@@ -29,7 +30,7 @@ export function registerConsole(program: Command, shell: Shell): void {
     .option('--node <node>', 'start the program on this node, or in this guest (default: the DRVM chooses)')
     .action(async (drvm: string, command: string[], options: ConsoleOptions) => {
       if (options.list) {
-        shell.table(await shell.api.list('/drvms/{drvm}/consoles', { drvm }), COLUMNS, 'no consoles');
+        shell.table(await shell.api.list('/drvms/{drvm}/consoles', { drvm }), 'no consoles', COLUMNS);
         return;
       }
       const number = options.attach ?? (await open(shell, drvm, command, options.node)).console;
@@ -44,13 +45,13 @@ function parseConsole(text: string): number {
   return Number(text);
 }
 
-const COLUMNS: Readonly<Record<string, (row: ConsoleRow) => string>> = {
-  CONSOLE: ({ console }) => String(console),
-  PID: ({ pid }) => String(pid),
+const COLUMNS: Columns<ConsoleRow> = {
+  CONSOLE: 'console',
+  PID: 'pid',
   SIZE: ({ rows, columns }) => `${columns}x${rows}`,
-  VIEWERS: ({ viewers }) => String(viewers),
-  SINCE: ({ startedAt }) => startedAt,
-  COMMAND: ({ command }) => command,
+  VIEWERS: 'viewers',
+  SINCE: 'startedAt',
+  COMMAND: 'command',
 };
 
 const sizeOf = ({ stdout }: Shell): { rows: number; columns: number } => ({

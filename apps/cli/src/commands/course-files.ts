@@ -73,16 +73,16 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
       if (retry) throw usage('--retry needs the id of a hand-out', `See \`drvs course hand-outs ${name}\`.`);
       shell.table(
         (await shell.api.get('/courses/{course}/hand-outs', { course: name })).items,
-        {
-          ID: ({ id }) => id,
-          CREATED: ({ createdAt }) => createdAt,
-          PATH: ({ path }) => path,
-          FILES: ({ files }) => String(files),
-          DELIVERED: ({ delivered }) => String(delivered),
-          PENDING: ({ pending }) => String(pending),
-          FAILED: ({ failed }) => String(failed),
-        },
         `no hand-outs; make one with \`drvs course hand-out ${name} FILE\``,
+        {
+          ID: 'id',
+          CREATED: 'createdAt',
+          PATH: 'path',
+          FILES: 'files',
+          DELIVERED: 'delivered',
+          PENDING: 'pending',
+          FAILED: 'failed',
+        },
       );
     });
 

@@ -16,15 +16,11 @@ export function registerCoursePeople(courses: Command, shell: Shell): void {
       const { items } = await (user === undefined
         ? shell.api.get('/courses/{course}/staff', { course })
         : shell.api.put('/courses/{course}/staff/{user}', { course, user, body }));
-      shell.table(
-        items,
-        {
-          USER: (each) => each.user,
-          'DISPLAY NAME': ({ displayName }) => displayName ?? '-',
-          ROLE: ({ role }) => role,
-        },
-        'no teachers or assistants',
-      );
+      shell.table(items, 'no teachers or assistants', {
+        USER: 'user',
+        'DISPLAY NAME': 'displayName',
+        ROLE: 'role',
+      });
     });
 
   courses

@@ -13,15 +13,11 @@ export function registerCourseQuota(courses: Command, shell: Shell): void {
     .argument('[user]')
     .argument('[drvms]', 'how many DRVMs their courses may have together, or off')
     .action(async (user: string | undefined, drvms: string | undefined) =>
-      shell.table(
-        (await quotasAfter(shell, user, drvms)).items,
-        {
-          USER: (quota) => quota.user,
-          TENANT: ({ tenant }) => tenant,
-          DRVMS: (quota) => `${quota.used} of ${quota.drvms}`,
-        },
-        'no member may create courses',
-      ),
+      shell.table((await quotasAfter(shell, user, drvms)).items, 'no member may create courses', {
+        USER: 'user',
+        TENANT: 'tenant',
+        DRVMS: (quota) => `${quota.used} of ${quota.drvms}`,
+      }),
     );
 }
 

@@ -24,16 +24,16 @@ export function registerCourse(program: Command, shell: Shell): void {
     .action(async () => {
       shell.table(
         await shell.api.list('/courses'),
-        {
-          NAME: ({ name }) => name,
-          DEPARTMENT: ({ tenant }) => tenant,
-          STATE: ({ state }) => state,
-          PEOPLE: ({ people }) => String(people),
-          DRVMS: ({ drvms }) => String(drvms),
-          RUNNING: ({ running }) => String(running),
-          END: ({ endsAt }) => endsAt ?? '-',
-        },
         'no courses; create one with `drvs course create NAME --template TEMPLATE --roster FILE`',
+        {
+          NAME: 'name',
+          DEPARTMENT: 'tenant',
+          STATE: 'state',
+          PEOPLE: 'people',
+          DRVMS: 'drvms',
+          RUNNING: 'running',
+          END: 'endsAt',
+        },
       );
     });
 

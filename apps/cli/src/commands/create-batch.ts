@@ -2,7 +2,7 @@ import type { RouteBody } from '@drvs/client';
 import type { OperationView } from '@drvs/contracts';
 import { Failure, usage } from '../failure.js';
 import { readInputText } from '../input-file.js';
-import { renderTable } from '../output/table.js';
+import { renderColumns } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { noteWarnings } from './warnings.js';
 
@@ -128,13 +128,10 @@ export async function createBatch(shell: Shell, batch: Batch, wait: boolean): Pr
 }
 
 const renderItems = (items: readonly BatchItem[]): string =>
-  renderTable(
-    ['NAME', 'STATE', 'NODES', 'OPERATION', 'ERROR'],
-    items.map(({ name, state, nodes, operation, error }) => [
-      name,
-      state,
-      nodes.join(','),
-      operation,
-      error ?? '',
-    ]),
-  );
+  renderColumns(items, {
+    NAME: 'name',
+    STATE: 'state',
+    NODES: ({ nodes }) => nodes.join(','),
+    OPERATION: 'operation',
+    ERROR: ({ error }) => error ?? '',
+  });

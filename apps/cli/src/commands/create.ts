@@ -195,7 +195,7 @@ async function candidateRequest(shell: Shell, id: string): Promise<Record<string
 /** Stays until it is let in. ^C leaves it in the queue. */
 async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView> {
   const { api } = shell;
-  const progress = shell.progress();
+  using progress = shell.progress();
   using _ = shell.interrupts.take(() => {
     progress.clear();
     shell.note(
@@ -205,14 +205,9 @@ async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView>
   });
   for (;;) {
     const now = await api.get('/queue/{request}', { request: waiting.id });
-    if (now.state === 'admitted' && now.operation !== null) {
-      progress.clear();
+    if (now.state === 'admitted' && now.operation !== null)
       return api.get('/operations/{id}', { id: now.operation });
-    }
-    if (now.state !== 'waiting') {
-      progress.clear();
-      throw usage(`${now.name} is ${now.state}: ${now.reason}`);
-    }
+    if (now.state !== 'waiting') throw usage(`${now.name} is ${now.state}: ${now.reason}`);
     progress.show(`${now.name} is number ${now.position} in the queue: ${now.reason}`);
     await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }

@@ -37,17 +37,17 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .action(async ({ state, owner, tenant }: { state?: DrvmState; owner?: string; tenant?: string }) => {
       shell.table(
         await shell.api.list('/drvms', { query: { state, owner, tenant } }),
+        'no DRVMs; create one with `drvs drvm create NAME --tenant T --cpu 1 --memory 512Mi`',
         {
-          NAME: ({ name }) => name,
-          DEPARTMENT: ({ tenant }) => tenant,
+          NAME: 'name',
+          DEPARTMENT: 'tenant',
           STATE: ({ state, suspended }) => (suspended ? 'suspended' : state),
           CPU: ({ nodes }) => formatCpu(sum(nodes, ({ cpu }) => cpu)),
           MEMORY: ({ nodes }) => formatMiB(sum(nodes, ({ memoryMiB }) => memoryMiB)),
           DISK: ({ nodes }) => `${sum(nodes, ({ diskGiB }) => diskGiB)} GiB`,
           NODES: ({ nodes }) => nodes.map(({ node }) => node).join(','),
-          OWNER: ({ owner }) => owner ?? '-',
+          OWNER: 'owner',
         },
-        'no DRVMs; create one with `drvs drvm create NAME --tenant T --cpu 1 --memory 512Mi`',
       );
     });
 

@@ -1,6 +1,6 @@
 import type { EnergyRecommendationsView, EnergyReportView, EnergySpan } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderFacts, renderSection } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
 export function registerEnergy(program: Command, shell: Shell): void {
@@ -31,10 +31,13 @@ const co2 = ({ month, gramsCO2PerKWh }: EnergyReportView): string => {
   return `${kg(month.kWh)}; ${kg(month.savedKWh)} saved`;
 };
 
+const SPANS = {
+  TODAY: ({ todayKWh }: { todayKWh: number }) => formatKWh(todayKWh),
+  MONTH: ({ monthKWh }: { monthKWh: number }) => formatKWh(monthKWh),
+};
+
 function renderReport(report: EnergyReportView): string {
   const { now, nodes, drvms, tenants, forecast } = report;
-  const part = (title: string, header: string[], rows: string[][]): string =>
-    rows.length === 0 ? '' : `\n${title}\n${renderTable(header, rows)}`;
   return (
     renderFacts([
       ['Now', nodes.length > 0 ? `${now.watts} W; ${now.nodesOn} nodes on, ${now.nodesOff} off` : null],
@@ -43,60 +46,31 @@ function renderReport(report: EnergyReportView): string {
       ['CO2 this month', report.gramsCO2PerKWh > 0 ? co2(report) : null],
       ['Unallocated this month', nodes.length > 0 ? formatKWh(report.unallocatedKWh) : null],
     ]) +
-    part(
-      'Nodes',
-      ['NODE', 'POWER', 'WATTS', 'TODAY', 'MONTH', 'SAVED'],
-      nodes.map((node) => [
-        node.node,
-        node.state,
-        `${node.watts} (${node.source})`,
-        formatKWh(node.todayKWh),
-        formatKWh(node.monthKWh),
-        formatKWh(node.savedKWh),
-      ]),
-    ) +
-    part(
-      'Departments',
-      ['TENANT', 'TODAY', 'MONTH'],
-      tenants.map(({ tenant, todayKWh, monthKWh }) => [tenant, formatKWh(todayKWh), formatKWh(monthKWh)]),
-    ) +
-    part(
-      'DRVMs',
-      ['DRVM', 'TODAY', 'MONTH'],
-      drvms.map(({ drvm, tenant, todayKWh, monthKWh }) => [
-        `${tenant}/${drvm}`,
-        formatKWh(todayKWh),
-        formatKWh(monthKWh),
-      ]),
-    ) +
-    part(
-      'Expected demand',
-      ['FROM', 'CPU', 'BASIS'],
-      forecast.slice(0, 6).map(({ at, cpu, basis }) => [at, cpu.toFixed(1), basis]),
-    ) +
+    renderSection('Nodes', nodes, {
+      NODE: 'node',
+      POWER: 'state',
+      WATTS: ({ watts, source }) => `${watts} (${source})`,
+      ...SPANS,
+      SAVED: ({ savedKWh }) => formatKWh(savedKWh),
+    }) +
+    renderSection('Departments', tenants, { TENANT: 'tenant', ...SPANS }) +
+    renderSection('DRVMs', drvms, { DRVM: ({ tenant, drvm }) => `${tenant}/${drvm}`, ...SPANS }) +
+    renderSection('Expected demand', forecast.slice(0, 6), {
+      FROM: 'at',
+      CPU: ({ cpu }) => cpu.toFixed(1),
+      BASIS: 'basis',
+    }) +
     `\n${report.formula}\n`
   );
 }
 
 function renderAdvice({ recommendations, rejected, summary }: EnergyRecommendationsView): string {
-  const could =
-    recommendations.length === 0
-      ? '\nNothing to switch off now.\n'
-      : `\nCould be switched off now: drvs plan consolidate --apply\n${renderTable(
-          ['NODE', 'SAVES', 'MOVES', 'REASON'],
-          recommendations.map(({ node, savedWatts, moves, reason }) => [
-            node,
-            `${savedWatts} W`,
-            String(moves),
-            reason,
-          ]),
-        )}${summary}\n`;
-  const stays =
-    rejected.length === 0
-      ? ''
-      : `\nNot now\n${renderTable(
-          ['WHAT', 'REASON'],
-          rejected.map(({ what, reason }) => [what, reason]),
-        )}`;
-  return could + stays;
+  const could = renderSection('Could be switched off now: drvs plan consolidate --apply', recommendations, {
+    NODE: 'node',
+    SAVES: ({ savedWatts }) => `${savedWatts} W`,
+    MOVES: 'moves',
+    REASON: 'reason',
+  });
+  const stays = renderSection('Not now', rejected, { WHAT: 'what', REASON: 'reason' });
+  return (could ? `${could}${summary}\n` : '\nNothing to switch off now.\n') + stays;
 }

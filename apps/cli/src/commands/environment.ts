@@ -58,18 +58,14 @@ export function registerEnvironment(program: Command, shell: Shell): void {
     .description('list environments')
     .option('--tenant <tenant>', 'only those of this department')
     .action(async (query: { tenant?: string }) =>
-      shell.table(
-        await shell.api.list('/environments', { query }),
-        {
-          NAME: ({ name }) => name,
-          TENANT: ({ tenant }) => tenant,
-          VERSION: ({ version }) => String(version),
-          SIZE: ({ sizeBytes }) => formatBytes(sizeBytes),
-          DRVMS: ({ drvms }) => String(drvms),
-          BUILT: ({ builtAt }) => formatAgo(builtAt, Date.now()),
-        },
-        'no environments',
-      ),
+      shell.table(await shell.api.list('/environments', { query }), 'no environments', {
+        NAME: 'name',
+        TENANT: 'tenant',
+        VERSION: 'version',
+        SIZE: ({ sizeBytes }) => formatBytes(sizeBytes),
+        DRVMS: 'drvms',
+        BUILT: ({ builtAt }) => formatAgo(builtAt, Date.now()),
+      }),
     );
 
   environments

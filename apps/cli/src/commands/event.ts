@@ -19,11 +19,7 @@ export function registerEvent(program: Command, shell: Shell): void {
       if (!options.follow) {
         const latest = { since: options.since, order: 'newest' } as const;
         const events = (await api.list('/events', { query: latest, max: LISTED })).reverse();
-        shell.table(
-          events,
-          { AT: ({ at }) => at, KIND: ({ kind }) => kind, WHERE: where, WHAT: ({ text }) => text },
-          'no events',
-        );
+        shell.table(events, 'no events', { AT: 'at', KIND: 'kind', WHERE: where, WHAT: 'text' });
         return;
       }
       let last = options.since ?? null;

@@ -1,6 +1,6 @@
 import type { NodeFailureView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderFacts, renderSection } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -26,17 +26,13 @@ export function registerFailure(node: Command, shell: Shell): void {
       if (name !== undefined) {
         return shell.result(await api.get('/nodes/{node}/failure', { node: name }), renderFailure);
       }
-      shell.table(
-        await api.get('/failures'),
-        {
-          NODE: (view) => view.node,
-          STATE: ({ phase }) => phase,
-          SINCE: ({ since }) => formatAgo(since, Date.now()),
-          'CORDONED UNTIL': ({ heldUntil }) => heldUntil ?? '-',
-          REASON: ({ reason }) => reason,
-        },
-        'no node failures',
-      );
+      shell.table(await api.get('/failures'), 'no node failures', {
+        NODE: 'node',
+        STATE: 'phase',
+        SINCE: ({ since }) => formatAgo(since, Date.now()),
+        'CORDONED UNTIL': 'heldUntil',
+        REASON: 'reason',
+      });
     });
 
   node
@@ -80,12 +76,6 @@ function renderFailure(view: NodeFailureView): string {
       ['Cordoned until', view.heldUntil],
       ['Rejoined', view.returns.length === 0 ? null : `${view.returns.length} times recently`],
       ['Operation', view.operation],
-    ]) +
-    (view.evidence.length === 0
-      ? ''
-      : `\nEvidence\n${renderTable(
-          ['AT', 'SOURCE', 'OBSERVATION'],
-          view.evidence.map(({ at, by, says }) => [at, by, says]),
-        )}`)
+    ]) + renderSection('Evidence', view.evidence, { AT: 'at', SOURCE: 'by', OBSERVATION: 'says' })
   );
 }

@@ -10,17 +10,13 @@ export function registerFinalBackups(backup: Command, shell: Shell): void {
     .command('deleted')
     .description('list the DRVMs that were deleted after their leases, whose files you can download')
     .action(async () => {
-      shell.table(
-        (await shell.api.get('/final-backups')).items,
-        {
-          ID: ({ id }) => id,
-          DRVM: ({ tenant, drvm }) => `${tenant}~${drvm}`,
-          FILES: ({ files, isWhole }) => (isWhole ? String(files) : 'yours'),
-          SIZE: ({ bytes, isWhole }) => (isWhole ? formatBytes(bytes) : '-'),
-          'KEPT UNTIL': ({ keptUntil }) => formatInstant(keptUntil),
-        },
-        'no deleted DRVM has files for you',
-      );
+      shell.table((await shell.api.get('/final-backups')).items, 'no deleted DRVM has files for you', {
+        ID: 'id',
+        DRVM: ({ tenant, drvm }) => `${tenant}~${drvm}`,
+        FILES: ({ files, isWhole }) => (isWhole ? String(files) : 'yours'),
+        SIZE: ({ bytes, isWhole }) => (isWhole ? formatBytes(bytes) : '-'),
+        'KEPT UNTIL': ({ keptUntil }) => formatInstant(keptUntil),
+      });
     });
 
   backup

@@ -1,6 +1,6 @@
 import { withSources } from '@drvs/input';
 import type { Command } from 'commander';
-import { renderTable } from '../output/table.js';
+import { renderColumns, renderSection } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
 const listOf = (items: readonly string[]): string => items.join(', ') || '-';
@@ -14,23 +14,19 @@ export function registerGrants(program: Command, shell: Shell): void {
         shell.api.list('/grants/tenants'),
         shell.api.list('/grants/drvms'),
       ]);
-      const ofTenants = tenants.map(({ tenant, folders, outbound, proxy }) => [
-        tenant,
-        listOf(folders),
-        listOf(outbound),
-        proxy ?? '-',
-      ]);
-      const ofDrvms = drvms.map(({ drvm, outbound, publish, address }) => [
-        drvm,
-        listOf(outbound),
-        listOf(publish.map(({ node, port, to, from }) => withSources(`${node}:${port}:${to}`, from))),
-        address ?? '-',
-      ]);
-      shell.result({ tenants, drvms }, () =>
-        [
-          renderTable(['TENANT', 'FOLDERS', 'OUTBOUND', 'PROXY'], ofTenants),
-          ...(drvms.length > 0 ? [renderTable(['DRVM', 'OUTBOUND', 'PUBLISHED', 'ADDRESS'], ofDrvms)] : []),
-        ].join('\n'),
-      );
+      const ofTenants = renderColumns(tenants, {
+        TENANT: 'tenant',
+        FOLDERS: ({ folders }) => listOf(folders),
+        OUTBOUND: ({ outbound }) => listOf(outbound),
+        PROXY: 'proxy',
+      });
+      const ofDrvms = renderSection('', drvms, {
+        DRVM: 'drvm',
+        OUTBOUND: ({ outbound }) => listOf(outbound),
+        PUBLISHED: ({ publish }) =>
+          listOf(publish.map(({ node, port, to, from }) => withSources(`${node}:${port}:${to}`, from))),
+        ADDRESS: 'address',
+      });
+      shell.result({ tenants, drvms }, () => ofTenants + ofDrvms);
     });
 }

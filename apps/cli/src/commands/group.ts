@@ -25,15 +25,11 @@ export function registerGroup(program: Command, shell: Shell): void {
     .alias('ls')
     .description('list groups')
     .action(async () => {
-      shell.table(
-        await shell.api.list('/groups'),
-        {
-          NAME: ({ name }) => name,
-          DEPARTMENT: ({ tenant }) => tenant,
-          PEOPLE: ({ members }) => String(members.length),
-        },
-        'no groups; create one with `drvs group create NAME`',
-      );
+      shell.table(await shell.api.list('/groups'), 'no groups; create one with `drvs group create NAME`', {
+        NAME: 'name',
+        DEPARTMENT: 'tenant',
+        PEOPLE: ({ members }) => String(members.length),
+      });
     });
 
   group

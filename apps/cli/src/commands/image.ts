@@ -115,15 +115,15 @@ export function registerImage(program: Command, shell: Shell): void {
     .action(async (query: { tenant?: string }) => {
       shell.table(
         await shell.api.list('/images', { query }),
+        'no images; `host`, the built-in one, is always available',
         {
-          NAME: ({ name }) => name,
-          TENANT: ({ tenant }) => tenant,
+          NAME: 'name',
+          TENANT: 'tenant',
           DIGEST: ({ digest }) => digest.slice(0, 19),
           SIZE: ({ sizeBytes }) => formatBytes(sizeBytes),
           DRVMS: ({ drvms }) => String(drvms.length),
           CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
         },
-        'no images; `host`, the built-in one, is always available',
       );
     });
 

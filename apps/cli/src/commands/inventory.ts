@@ -1,8 +1,8 @@
-import type { InventoryView, NodeInventoryView, NodeRulesView, TopologyView } from '@drvs/contracts';
+import type { NodeInventoryView, NodeRulesView, TopologyView } from '@drvs/contracts';
 import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps, parseNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderColumns, renderFacts } from '../output/table.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -125,20 +125,16 @@ function registerDevices(program: Command, shell: Shell): void {
     .option('--type <type>', 'gpu, usb, block, pci, character or folder')
     .action(async (query: { node?: string; drvm?: string; type?: string }) => {
       const { items } = await shell.api.get('/devices', { query });
-      shell.table(
-        items,
-        {
-          DEVICE: ({ node, key }) => `${node}/${key}`,
-          TYPE: ({ type }) => type,
-          NAME: ({ name }) => name,
-          SIZE: ({ sizeBytes }) => (sizeBytes === null ? '-' : formatBytes(sizeBytes)),
-          STATE: ({ present, reserved, total, drvm }) =>
-            drvm !== null ? 'attached' : !present ? 'missing' : reserved >= total ? 'out of service' : 'free',
-          DRVM: ({ tenant, drvm }) => (drvm === null ? '-' : `${tenant}/${drvm}`),
-          TRAITS: ({ traits }) => traits.join(','),
-        },
-        'no devices',
-      );
+      shell.table(items, 'no devices', {
+        DEVICE: ({ node, key }) => `${node}/${key}`,
+        TYPE: 'type',
+        NAME: 'name',
+        SIZE: ({ sizeBytes }) => (sizeBytes === null ? '-' : formatBytes(sizeBytes)),
+        STATE: ({ present, reserved, total, drvm }) =>
+          drvm !== null ? 'attached' : !present ? 'missing' : reserved >= total ? 'out of service' : 'free',
+        DRVM: ({ tenant, drvm }) => (drvm === null ? '-' : `${tenant}/${drvm}`),
+        TRAITS: ({ traits }) => traits.join(','),
+      });
     });
   for (const [verb, reserved, done] of [
     ['enable', 0, 'is in service'],
@@ -179,22 +175,17 @@ export function inventoryChange(words: readonly string[]): Record<string, Record
 }
 
 function renderInventory({ classes }: NodeInventoryView): string {
-  return renderTable(
-    ['CLASS', 'TOTAL', 'RESERVED', 'RATIO', 'STEP', 'CAPACITY', 'ALLOCATED', 'FREE', 'GENERATION'],
-    classes.map((row: InventoryView) => [
-      row.class,
-      ...[
-        row.total,
-        row.reserved,
-        row.ratio,
-        row.step,
-        row.capacity,
-        row.given,
-        row.free,
-        row.generation,
-      ].map(String),
-    ]),
-  );
+  return renderColumns(classes, {
+    CLASS: 'class',
+    TOTAL: 'total',
+    RESERVED: 'reserved',
+    RATIO: 'ratio',
+    STEP: 'step',
+    CAPACITY: 'capacity',
+    ALLOCATED: 'given',
+    FREE: 'free',
+    GENERATION: 'generation',
+  });
 }
 
 function renderRules(view: NodeRulesView): string {
@@ -209,17 +200,15 @@ function renderRules(view: NodeRulesView): string {
     ['Checked', view.check?.at],
   ]);
   if (view.check === null) return facts;
-  return `${facts}\n${renderTable(
-    ['PART', 'PASSED', 'FIGURES', 'DETAIL'],
-    view.check.items.map(({ name, passed, detail, figures }) => [
-      name,
-      passed ? 'yes' : 'NO',
+  return `${facts}\n${renderColumns(view.check.items, {
+    PART: 'name',
+    PASSED: ({ passed }) => (passed ? 'yes' : 'NO'),
+    FIGURES: ({ figures }) =>
       Object.entries(figures)
         .map(([key, value]) => `${key}=${value}`)
         .join(' ') || '-',
-      detail,
-    ]),
-  )}`;
+    DETAIL: 'detail',
+  })}`;
 }
 
 function renderTopology({ sites }: TopologyView): string {

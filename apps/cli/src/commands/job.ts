@@ -9,7 +9,7 @@ import type { Command } from 'commander';
 import { isLocalFile } from '../api/upload.js';
 import { Exit, Failure } from '../failure.js';
 import { JOB_COLUMNS, renderJob, renderReport, USAGE_COLUMNS } from '../output/job-text.js';
-import { renderTable } from '../output/table.js';
+import { renderColumns } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { registerJobPolicy } from './job-policy.js';
 import { parseCount } from './runs.js';
@@ -80,8 +80,8 @@ export function registerJob(program: Command, shell: Shell): void {
       const query = { phase: all ? undefined : ('active' as const), user };
       shell.table(
         await shell.api.list('/drvms/{drvm}/jobs', { drvm, query, max: limit }),
-        JOB_COLUMNS,
         'no jobs',
+        JOB_COLUMNS,
       );
     });
 
@@ -91,10 +91,10 @@ export function registerJob(program: Command, shell: Shell): void {
     .action(async () => {
       const queues = await shell.api.list('/job-queues');
       const rows = queues.flatMap(({ tenant, drvm, jobs: some }) =>
-        some.map((job) => [`${tenant}~${drvm}`, ...Object.values(JOB_COLUMNS).map((column) => column(job))]),
+        some.map((job) => ({ ...job, queue: `${tenant}~${drvm}` })),
       );
       shell.result(queues, () =>
-        rows.length > 0 ? renderTable(['DRVM', ...Object.keys(JOB_COLUMNS)], rows) : 'no jobs\n',
+        rows.length > 0 ? renderColumns(rows, { DRVM: 'queue', ...JOB_COLUMNS }) : 'no jobs\n',
       );
       for (const { drvm, error } of queues) if (error) shell.note(`drvs: ${drvm}: ${error.message}`);
     });
@@ -145,8 +145,8 @@ export function registerJob(program: Command, shell: Shell): void {
     .action(async (drvm: string) =>
       shell.table(
         (await shell.api.get('/drvms/{drvm}/job-usage', { drvm })).items,
-        USAGE_COLUMNS,
         'no job has run',
+        USAGE_COLUMNS,
       ),
     );
   jobs
@@ -156,14 +156,14 @@ export function registerJob(program: Command, shell: Shell): void {
     .action(async (drvm: string) =>
       shell.table(
         (await shell.api.get('/drvms/{drvm}/job-loans', { drvm })).items,
+        'nothing was lent or borrowed',
         {
-          MONTH: ({ month }) => month,
-          SIDE: ({ side }) => side,
+          MONTH: 'month',
+          SIDE: 'side',
           'CPU-H': ({ cpuHours }) => cpuHours.toFixed(2),
           'GIB-H': ({ memoryGiBHours }) => memoryGiBHours.toFixed(2),
-          'NOW (MIB)': ({ currentMiB }) => String(currentMiB),
+          'NOW (MIB)': 'currentMiB',
         },
-        'nothing was lent or borrowed',
       ),
     );
   registerJobPolicy(jobs, shell);

@@ -13,21 +13,17 @@ export function registerLoan(program: Command, shell: Shell): void {
     .option('--drvm <drvm>', 'only loans of this DRVM')
     .action(async ({ node, drvm }: { node?: string; drvm?: string }) => {
       const { items } = await shell.api.get('/loans', { query: { node, drvm } });
-      shell.table(
-        items,
-        {
-          NODE: (loan) => loan.node,
-          DRVM: (loan) => loan.drvm,
-          DEPARTMENT: ({ tenant }) => tenant,
-          '': ({ side }) => side,
-          CPU: ({ cpu }) => formatCpu(cpu),
-          HOLDS: ({ heldCpu }) => formatCpu(heldCpu),
-          GUARANTEED: ({ guaranteedCpu }) => formatCpu(guaranteedCpu),
-          CEILING: ({ ceilingCpu }) => formatCpu(ceilingCpu),
-          SINCE: ({ since }) => formatAgo(since, Date.now()),
-        },
-        'no loans',
-      );
+      shell.table(items, 'no loans', {
+        NODE: 'node',
+        DRVM: 'drvm',
+        DEPARTMENT: 'tenant',
+        '': 'side',
+        CPU: ({ cpu }) => formatCpu(cpu),
+        HOLDS: ({ heldCpu }) => formatCpu(heldCpu),
+        GUARANTEED: ({ guaranteedCpu }) => formatCpu(guaranteedCpu),
+        CEILING: ({ ceilingCpu }) => formatCpu(ceilingCpu),
+        SINCE: ({ since }) => formatAgo(since, Date.now()),
+      });
     });
 }
 

@@ -94,7 +94,7 @@ async function work(
 ): Promise<void> {
   const { api } = shell;
   if (options.run === undefined) {
-    if (!(await isDone(shell, `Is the work on ${awaits.join(', ')} done?`))) return stay(shell, id, awaits);
+    if (!(await shell.agrees(`Is the work on ${awaits.join(', ')} done?`))) return stay(shell, id, awaits);
     await api.post('/operations/{id}/continue', { id, body: { nodes: awaits } });
     return;
   }
@@ -105,10 +105,6 @@ async function work(
       body: { nodes: [node], ...(failure === null ? {} : { failure }) },
     });
   }
-}
-
-async function isDone(shell: Shell, question: string): Promise<boolean> {
-  return /^y(es)?$/i.test(await shell.ask(`${question} [y/N] `));
 }
 
 function stay(shell: Shell, id: string, nodes: readonly string[]): never {

@@ -11,7 +11,7 @@ import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrainPreview } from '../output/drain-preview-text.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { type Columns, renderFacts, renderSection } from '../output/table.js';
 import { versionsOf } from '../output/upgrade-text.js';
 import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -38,20 +38,16 @@ export function registerNode(program: Command, shell: Shell): void {
     .description('list nodes with their state, usage and capacity')
     .action(async () => {
       const nodes = await shell.api.list('/nodes');
-      shell.table(
-        nodes,
-        {
-          NAME: ({ name }) => name,
-          STATE: ({ state }) => state,
-          CPU: ({ used, capacity }) => of(formatCpu(used.cpu), formatCpu(capacity.cpu)),
-          MEMORY: ({ used, capacity }) => of(formatMiB(used.memoryMiB), formatMiB(capacity.memoryMiB)),
-          DISK: ({ used, capacity }) => of(`${used.diskGiB} GiB`, `${capacity.diskGiB} GiB`),
-          EXCLUSIVE: ({ exclusiveTo }) => exclusiveTo ?? '-',
-          VERSION: versionsOf,
-          SEEN: ({ lastSeenAt }) => formatAgo(lastSeenAt, Date.now()),
-        },
-        'no nodes yet; `drvs node enroll-token` creates a token for an agent to join with',
-      );
+      shell.table(nodes, 'no nodes yet; `drvs node enroll-token` creates a token for an agent to join with', {
+        NAME: 'name',
+        STATE: 'state',
+        CPU: ({ used, capacity }) => of(formatCpu(used.cpu), formatCpu(capacity.cpu)),
+        MEMORY: ({ used, capacity }) => of(formatMiB(used.memoryMiB), formatMiB(capacity.memoryMiB)),
+        DISK: ({ used, capacity }) => of(`${used.diskGiB} GiB`, `${capacity.diskGiB} GiB`),
+        EXCLUSIVE: 'exclusiveTo',
+        VERSION: versionsOf,
+        SEEN: ({ lastSeenAt }) => formatAgo(lastSeenAt, Date.now()),
+      });
     });
 
   node
@@ -218,11 +214,11 @@ const renderLabels = (labels: Record<string, string>): string =>
     .map(([key, value]) => `${key}=${value}`)
     .join(' ') || 'no labels';
 
-const SIGHT = {
-  NODE: ({ node }: SightView) => node,
-  STATE: ({ state }: SightView) => state,
-  HEARD: ({ heardAt }: SightView) => formatAgo(heardAt, Date.now()),
-  'ROUND TRIP': ({ roundTripMs }: SightView) => (roundTripMs === null ? '-' : `${roundTripMs} ms`),
+const SIGHT: Columns<SightView> = {
+  NODE: 'node',
+  STATE: 'state',
+  HEARD: ({ heardAt }) => formatAgo(heardAt, Date.now()),
+  'ROUND TRIP': ({ roundTripMs }) => (roundTripMs === null ? '-' : `${roundTripMs} ms`),
 };
 
 function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string {
@@ -265,44 +261,33 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
     ['Notes', enforcement?.notes.filter((note) => !isListed(note)).join('; ')],
     ['Traits', node.traits?.join(', ')],
   ]);
-  const part = <T>(
-    title: string,
-    items: readonly T[] | undefined,
-    columns: Record<string, (item: T) => string>,
-  ) =>
-    items?.length
-      ? `\n${title}\n${renderTable(
-          Object.keys(columns),
-          items.map((item) => Object.values(columns).map((column) => column(item))),
-        )}`
-      : '';
   return (
     facts +
-    part('Published ports', node.ports, { PORT: ({ port }) => String(port), DRVM: ({ drvm }) => drvm }) +
-    part('Allocations', node.allocations, {
+    renderSection('Published ports', node.ports, { PORT: 'port', DRVM: 'drvm' }) +
+    renderSection('Allocations', node.allocations, {
       DRVM: ({ tenant, drvm }) => `${tenant}/${drvm}`,
       CPU: ({ cpu }) => formatCpu(cpu),
       MEMORY: ({ memoryMiB }) => formatMiB(memoryMiB),
       DISK: ({ diskGiB }) => `${diskGiB} GiB`,
       MODE: ({ exclusive }) => (exclusive ? 'exclusive' : 'shared'),
     }) +
-    part('Seen by', node.seenBy, SIGHT) +
-    part('Sees', node.sees, {
+    renderSection('Seen by', node.seenBy, SIGHT) +
+    renderSection('Sees', node.sees, {
       ...SIGHT,
-      CPU: ({ load }: NeighboursView['sees'][number]) => (load ? formatCpu(load.cpu) : '-'),
-      MEMORY: ({ load }: NeighboursView['sees'][number]) => (load ? formatMiB(load.memoryMiB) : '-'),
+      CPU: ({ load }) => (load ? formatCpu(load.cpu) : '-'),
+      MEMORY: ({ load }) => (load ? formatMiB(load.memoryMiB) : '-'),
     }) +
-    part('Network interfaces', node.interfaces, {
-      NAME: ({ name }) => name,
-      STATE: ({ state }) => state,
+    renderSection('Network interfaces', node.interfaces, {
+      NAME: 'name',
+      STATE: 'state',
       SPEED: ({ speedMbps }) => (speedMbps === null ? '-' : `${speedMbps} Mbit/s`),
       ADDRESSES: ({ addresses }) => addresses.join(', '),
     }) +
-    part('Devices', node.devices, {
-      ID: ({ id }) => id,
-      KIND: ({ kind }) => kind,
+    renderSection('Devices', node.devices, {
+      ID: 'id',
+      KIND: 'kind',
       SIZE: ({ sizeBytes }) => (sizeBytes === null ? '-' : formatBytes(sizeBytes)),
-      NAME: ({ name }) => name,
+      NAME: 'name',
     })
   );
 }

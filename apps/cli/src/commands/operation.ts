@@ -2,7 +2,7 @@ import type { RouteQuery } from '@drvs/client';
 import type { OperationLogPage, OperationLogView, OperationView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { FOLLOW_RETRY_MS } from '../api/client.js';
-import { onOneLine, renderFacts, renderTable } from '../output/table.js';
+import { onOneLine, renderFacts, renderSection } from '../output/table.js';
 import { formatAgo, formatMs, noteRange, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -31,19 +31,15 @@ export function registerOperation(program: Command, shell: Shell): void {
         query: filter,
         max: all ? Number.POSITIVE_INFINITY : LISTED,
       });
-      shell.table(
-        views,
-        {
-          ID: ({ id }) => id,
-          KIND: ({ kind }) => kind,
-          SUBJECT: ({ subject }) => subject,
-          STATE: ({ state }) => state,
-          DONE: ({ progress }) => `${Math.floor(progress * 100)}%`,
-          BY: ({ requestedBy }) => requestedBy,
-          STARTED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
-        },
-        'no operations',
-      );
+      shell.table(views, 'no operations', {
+        ID: 'id',
+        KIND: 'kind',
+        SUBJECT: 'subject',
+        STATE: 'state',
+        DONE: ({ progress }) => `${Math.floor(progress * 100)}%`,
+        BY: 'requestedBy',
+        STARTED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+      });
     });
 
   op.command('show')
@@ -130,16 +126,11 @@ function render(view: OperationView): string {
       ),
       ['Result', view.result == null ? null : JSON.stringify(view.result)],
     ]) +
-    (view.steps.length === 0
-      ? ''
-      : `\n${renderTable(
-          ['STEP', 'STATE', 'TOOK', 'ERROR'],
-          view.steps.map((step) => [
-            step.name,
-            step.state,
-            took(step.startedAt, step.endedAt),
-            step.error ?? '',
-          ]),
-        )}`)
+    renderSection('', view.steps, {
+      STEP: 'name',
+      STATE: 'state',
+      TOOK: ({ startedAt, endedAt }) => took(startedAt, endedAt),
+      ERROR: ({ error }) => error ?? '',
+    })
   );
 }

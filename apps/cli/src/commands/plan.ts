@@ -127,18 +127,14 @@ export function registerPlan(program: Command, shell: Shell): void {
     .description(`list the last ${LISTED} plans`)
     .action(async () => {
       const plans = await shell.api.list('/plans', { max: LISTED });
-      shell.table(
-        plans,
-        {
-          ID: ({ id }) => id,
-          KIND: ({ kind, node }) => (node === null ? kind : `${kind} ${node}`),
-          MOVES: ({ cost }) => String(cost.moves),
-          CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
-          BY: ({ requestedBy }) => requestedBy,
-          OPERATION: ({ operation }) => operation ?? '-',
-        },
-        'no plans; create one with `drvs plan balance`',
-      );
+      shell.table(plans, 'no plans; create one with `drvs plan balance`', {
+        ID: 'id',
+        KIND: ({ kind, node }) => (node === null ? kind : `${kind} ${node}`),
+        MOVES: ({ cost }) => String(cost.moves),
+        CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+        BY: 'requestedBy',
+        OPERATION: 'operation',
+      });
     });
 
   plan

@@ -4,7 +4,7 @@ import { PLANNER_KINDS, PLANNER_MODES } from '@drvs/contracts';
 import { type InputError, parseNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { Failure, usage } from '../failure.js';
-import { renderTable } from '../output/table.js';
+import { renderSection, renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { registerLending } from './loan.js';
 
@@ -104,28 +104,20 @@ function render({ modes, policy, changed, windows, updatedBy, updatedAt }: Setti
       ? [[name, value] as const]
       : Object.entries(value).map(([inner, number]) => [`${name}.${inner}`, number] as const),
   );
-  const parts = [
+  return [
     renderTable(['PLANNER', 'MODE'], Object.entries(modes)),
-    renderTable(
+    `\n${renderTable(
       ['PARAMETER', 'VALUE', ''],
       values.map(([name, value]) => [name, String(value), changed.includes(name) ? 'changed' : '']),
-    ),
-  ];
-  if (windows.length > 0) {
-    parts.push(
-      renderTable(
-        ['WINDOW', 'PLANNERS', 'DAYS', 'FROM', 'TO', 'ZONE'],
-        windows.map(({ effect, kinds, days, from, to, timeZone }) => [
-          effect,
-          kinds.join(', '),
-          days.join(', '),
-          from,
-          to,
-          timeZone,
-        ]),
-      ),
-    );
-  }
-  if (updatedBy !== null) parts.push(`Changed by ${updatedBy} at ${updatedAt}\n`);
-  return parts.join('\n');
+    )}`,
+    renderSection('', windows, {
+      WINDOW: 'effect',
+      PLANNERS: ({ kinds }) => kinds.join(', '),
+      DAYS: ({ days }) => days.join(', '),
+      FROM: 'from',
+      TO: 'to',
+      ZONE: 'timeZone',
+    }),
+    updatedBy === null ? '' : `\nChanged by ${updatedBy} at ${updatedAt}\n`,
+  ].join('');
 }

@@ -3,7 +3,7 @@ import { type NodePowerView, POWER_DRIVERS } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { readInputText } from '../input-file.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderFacts, renderSection } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { jsonOrText } from './json-or-text.js';
@@ -86,19 +86,15 @@ export function registerPower(node: Command, shell: Shell): void {
       const { api } = shell;
       if (name !== undefined)
         return shell.result(await api.get('/nodes/{node}/power', { node: name }), renderPower);
-      shell.table(
-        await api.get('/power'),
-        {
-          NODE: (view) => view.node,
-          POWER: ({ state }) => state,
-          DRIVER: ({ driver }) => driver,
-          WATTS: ({ watts, source }) => `${watts.toFixed(0)} (${source})`,
-          AUTOMATIC: ({ automatic }) => (automatic ? 'yes' : 'no'),
-          SINCE: ({ since }) => formatAgo(since, Date.now()),
-          REASON: ({ reason }) => reason,
-        },
-        'no nodes yet',
-      );
+      shell.table(await api.get('/power'), 'no nodes yet', {
+        NODE: 'node',
+        POWER: 'state',
+        DRIVER: 'driver',
+        WATTS: ({ watts, source }) => `${watts.toFixed(0)} (${source})`,
+        AUTOMATIC: ({ automatic }) => (automatic ? 'yes' : 'no'),
+        SINCE: ({ since }) => formatAgo(since, Date.now()),
+        REASON: 'reason',
+      });
     });
 
   power
@@ -222,14 +218,9 @@ function renderPower(view: NodePowerView): string {
       ],
       ['Boots in', `${model.bootSeconds} s`],
     ]) +
-    (Object.keys(view.settings).length === 0
-      ? ''
-      : `\n${renderTable(
-          ['SETTING', 'VALUE'],
-          Object.entries(view.settings).map(([key, value]) => [
-            key,
-            typeof value === 'string' ? value : JSON.stringify(value),
-          ]),
-        )}`)
+    renderSection('', Object.entries(view.settings), {
+      SETTING: ([key]) => key,
+      VALUE: ([, value]) => (typeof value === 'string' ? value : JSON.stringify(value)),
+    })
   );
 }

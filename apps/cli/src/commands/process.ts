@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { followOutput } from '../api/output-stream.js';
 import { assertComplete, noteEnding, sinkOf } from '../attach/output-sink.js';
 import { Exit } from '../failure.js';
+import { type Columns } from '../output/table.js';
 import { formatBytes, formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
@@ -29,7 +30,7 @@ export function registerProcess(program: Command, shell: Shell): void {
         ...(rows.some(({ checkpoints }) => checkpoints) && { CHECKPOINT }),
         ...(rows.some(({ pinned }) => pinned !== undefined) && { PINNED }),
       };
-      shell.table(rows, ended ? ENDED_COLUMNS : columns, 'no processes');
+      shell.table(rows, 'no processes', ended ? ENDED_COLUMNS : columns);
       for (const { pid, checkpoints } of shell.isJson ? [] : rows) {
         if (!checkpoints?.held) continue;
         const kill = `drvs kill ${drvm} ${pid}`;
@@ -122,14 +123,14 @@ export function registerProcess(program: Command, shell: Shell): void {
     });
 }
 
-const PROCESS_COLUMNS: Readonly<Record<string, (row: ProcessRow) => string>> = {
-  PID: ({ pid }) => String(pid),
-  PPID: ({ ppid }) => String(ppid),
-  NODE: ({ node }) => node,
-  STATE: ({ state }) => state,
+const PROCESS_COLUMNS: Columns<ProcessRow> = {
+  PID: 'pid',
+  PPID: 'ppid',
+  NODE: 'node',
+  STATE: 'state',
   TIME: ({ cpuMs }) => formatMs(cpuMs),
   MEMORY: ({ memoryBytes }) => formatBytes(memoryBytes),
-  COMMAND: ({ command }) => command,
+  COMMAND: 'command',
 };
 
 const PINNED = ({ pinned }: ProcessRow): string => pinned ?? '-';

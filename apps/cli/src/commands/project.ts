@@ -1,6 +1,6 @@
 import type { ProjectView } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
-import { renderFacts } from '../output/table.js';
+import { type Columns, renderFacts } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
 const NONE = 'none';
@@ -29,8 +29,8 @@ function parseHours(text: string): number | typeof NONE {
 const hoursOf = (charged: number | null, budget: number | null): string =>
   `${charged?.toFixed(2) ?? '?'} of ${budget ?? 'unlimited'}`;
 
-const COLUMNS: Readonly<Record<string, (project: ProjectView) => string>> = {
-  PROJECT: ({ name }) => name,
+const COLUMNS: Columns<ProjectView> = {
+  PROJECT: 'name',
   'CPU-H': ({ chargedCpuHours, cpuHours }) => hoursOf(chargedCpuHours, cpuHours),
   'GPU-H': ({ chargedGpuHours, gpuHours }) => hoursOf(chargedGpuHours, gpuHours),
   SINCE: ({ since }) => since.slice(0, 10),
@@ -49,7 +49,7 @@ export function registerProject(program: Command, shell: Shell): void {
     .alias('ls')
     .description('list the projects of a linux DRVM, with their hours')
     .argument('<drvm>')
-    .action(async (drvm: string) => shell.table(await listOf(drvm), COLUMNS, 'no projects'));
+    .action(async (drvm: string) => shell.table(await listOf(drvm), 'no projects', COLUMNS));
 
   projects
     .command('set')

@@ -20,20 +20,16 @@ export function registerQuarantine(program: Command, shell: Shell): void {
     .alias('ls')
     .description('list quarantined copies and the reasons')
     .action(async () => {
-      shell.table(
-        await shell.api.get('/quarantine'),
-        {
-          DRVM: ({ name }) => name ?? '-',
-          TENANT: ({ tenant }) => tenant ?? '-',
-          NODE: ({ node }) => node,
-          ROLE: ({ role }) => role,
-          STATE: ({ state }) => state,
-          REASON: ({ reason }) => reason,
-          SINCE: ({ since }) => formatAgo(since, Date.now()),
-          ID: ({ drvmId }) => drvmId,
-        },
-        'nothing is quarantined',
-      );
+      shell.table(await shell.api.get('/quarantine'), 'nothing is quarantined', {
+        DRVM: 'name',
+        TENANT: 'tenant',
+        NODE: 'node',
+        ROLE: 'role',
+        STATE: 'state',
+        REASON: 'reason',
+        SINCE: ({ since }) => formatAgo(since, Date.now()),
+        ID: 'drvmId',
+      });
     });
 
   quarantine

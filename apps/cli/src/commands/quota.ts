@@ -28,20 +28,16 @@ export function registerQuota(program: Command, shell: Shell): void {
     .description('list quota requests and decisions, newest first')
     .addOption(new Option('--state <state>', 'only requests in this state').choices(QUOTA_REQUEST_STATES))
     .action(async ({ state }: { state?: QuotaRequestView['state'] }) => {
-      shell.table(
-        await shell.api.list('/quota-requests', { query: { state } }),
-        {
-          ID: ({ id }) => id,
-          DEPARTMENT: ({ tenant }) => tenant,
-          MORE: ({ more }) => amountsText(more),
-          STATE: ({ state: reached }) => reached,
-          GRANTED: ({ granted }) => (granted === null ? '-' : amountsText(granted)),
-          AGE: ({ createdAt }) => formatAgo(createdAt, Date.now()),
-          REASON: ({ reason }) => reason,
-          ANSWER: ({ answer }) => answer || '-',
-        },
-        'no quota requests',
-      );
+      shell.table(await shell.api.list('/quota-requests', { query: { state } }), 'no quota requests', {
+        ID: 'id',
+        DEPARTMENT: 'tenant',
+        MORE: ({ more }) => amountsText(more),
+        STATE: ({ state: reached }) => reached,
+        GRANTED: ({ granted }) => (granted === null ? '-' : amountsText(granted)),
+        AGE: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+        REASON: 'reason',
+        ANSWER: ({ answer }) => answer || '-',
+      });
     });
 
   quota

@@ -1,7 +1,7 @@
 import type { DrvmRulesView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderColumns, renderFacts } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
 
@@ -77,9 +77,6 @@ function renderRules(rules: DrvmRulesView): string {
     ['Tolerates', list(rules.tolerate)],
   ]);
   if (rules.broken.length === 0) return `${facts}\nAll slices satisfy these rules.\n`;
-  const table = renderTable(
-    ['VIOLATED ON', 'RULE', 'REASON'],
-    rules.broken.map(({ node, rule, reason }) => [node, rule, reason]),
-  );
+  const table = renderColumns(rules.broken, { 'VIOLATED ON': 'node', RULE: 'rule', REASON: 'reason' });
   return `${facts}\n${table}\nViolations are not fixed automatically. To fix them: drvs drvm mend ${rules.drvm}\n`;
 }

@@ -2,6 +2,7 @@ import type { RunView } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { noteEnding, sinkOf } from '../attach/output-sink.js';
 import { Failure } from '../failure.js';
+import { type Columns } from '../output/table.js';
 import { formatBytes, formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -17,7 +18,7 @@ export function registerRuns(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .option('-n, --limit <count>', 'list at most this many', parseCount, 20)
     .action(async (drvm: string, { limit }: { limit: number }) => {
-      shell.table(await shell.api.list('/drvms/{drvm}/runs', { drvm, max: limit }), COLUMNS, 'no runs');
+      shell.table(await shell.api.list('/drvms/{drvm}/runs', { drvm, max: limit }), 'no runs', COLUMNS);
     });
 
   program
@@ -75,10 +76,10 @@ const UNFINISHED = {
   lost: 'was cut off by a failure; its last output may be missing',
 };
 
-const COLUMNS: Readonly<Record<string, (run: RunView) => string>> = {
-  RUN: ({ number }) => String(number),
-  PID: ({ pid }) => String(pid),
-  USER: ({ startedBy }) => startedBy,
+const COLUMNS: Columns<RunView> = {
+  RUN: 'number',
+  PID: 'pid',
+  USER: 'startedBy',
   STARTED: ({ startedAt }) => formatInstant(startedAt),
   DURATION: ({ durationMs }) => (durationMs === null ? '-' : formatMs(durationMs)),
   RESULT: ({ state, signal, exitCode, cause }) => {
@@ -86,5 +87,5 @@ const COLUMNS: Readonly<Record<string, (run: RunView) => string>> = {
     return `${signal ?? `exit ${exitCode}`}${cause === 'out-of-memory' ? ' (out of memory)' : ''}`;
   },
   OUTPUT: ({ outputBytes, lostBytes }) => formatBytes(outputBytes - lostBytes),
-  COMMAND: ({ command }) => command,
+  COMMAND: 'command',
 };

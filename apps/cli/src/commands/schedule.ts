@@ -40,16 +40,16 @@ export function registerSchedule(program: Command, shell: Shell): void {
       const schedules = await shell.api.list('/schedules');
       shell.table(
         schedules,
+        'no schedules; for instance: drvs schedule create night --cron "0 2 * * *" consolidate',
         {
-          NAME: ({ name }) => name,
+          NAME: 'name',
           PLAN: planText,
-          CRON: ({ cron }) => cron,
-          ZONE: ({ timeZone }) => timeZone,
+          CRON: 'cron',
+          ZONE: 'timeZone',
           NEXT: ({ enabled, nextRuns }) => (enabled ? (nextRuns[0] ?? 'never') : 'stopped'),
           LAST: ({ lastRunAt }) => formatAgo(lastRunAt, Date.now()),
-          OUTCOME: ({ lastOutcome }) => lastOutcome ?? '-',
+          OUTCOME: 'lastOutcome',
         },
-        'no schedules; for instance: drvs schedule create night --cron "0 2 * * *" consolidate',
       );
     });
 

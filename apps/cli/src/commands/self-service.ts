@@ -1,7 +1,7 @@
 import type { HomeView, PersonalQuotaView, SelfServiceView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderColumns, renderFacts } from '../output/table.js';
 import { formatCpu, formatInstant, formatMiB, parseAmounts } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -55,21 +55,18 @@ const renderSelfService = ({ tenant, personalQuota }: SelfServiceView): string =
     : `each member of ${tenant} may own ${quotaWords(personalQuota)}\n`;
 
 function renderHome({ drvms, total, personalQuota, owned, templates }: HomeView): string {
-  const rows = drvms.map((drvm) => [
-    drvm.name,
-    drvm.state,
-    drvm.owner ?? '-',
-    drvm.access,
-    drvm.expiresAt === null ? '-' : formatInstant(drvm.expiresAt),
-    drvm.deletesAt === null ? '-' : formatInstant(drvm.deletesAt),
-  ]);
-  const table =
-    rows.length === 0
-      ? 'you have no DRVMs\n'
-      : renderTable(['NAME', 'STATE', 'OWNER', 'ACCESS', 'EXPIRES', 'DELETED ON'], rows);
-  const more = total > rows.length ? `and ${total - rows.length} more: \`drvs drvm list\`\n` : '';
-  if (personalQuota === null) return table + more;
-  return `${table}${more}\n${renderFacts([
+  const table = renderColumns(drvms, {
+    NAME: 'name',
+    STATE: 'state',
+    OWNER: 'owner',
+    ACCESS: 'access',
+    EXPIRES: ({ expiresAt }) => expiresAt && formatInstant(expiresAt),
+    'DELETED ON': ({ deletesAt }) => deletesAt && formatInstant(deletesAt),
+  });
+  const more = total > drvms.length ? `and ${total - drvms.length} more: \`drvs drvm list\`\n` : '';
+  const list = (drvms.length === 0 ? 'you have no DRVMs\n' : table) + more;
+  if (personalQuota === null) return list;
+  return `${list}\n${renderFacts([
     ['You own', quotaWords(owned)],
     ['You may own', quotaWords(personalQuota)],
     ['Templates', templates.join(', ') || 'none'],

@@ -20,19 +20,14 @@ export function registerSession(program: Command, shell: Shell): void {
     .option('--user <name>', 'whose sessions')
     .action(async (options: { user?: string }) => {
       const { items } = await shell.api.get('/users/{user}/sessions', { user: await userOf(options) });
-      shell.table(
-        items,
-        {
-          ID: ({ id }) => id,
-          METHOD: ({ method }) => method,
-          ADDRESS: ({ address }) => address ?? '-',
-          STARTED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
-          USED: ({ isCurrent, lastUsedAt }) =>
-            isCurrent ? 'this session' : formatAgo(lastUsedAt, Date.now()),
-          EXPIRES: ({ expiresAt }) => expiresAt,
-        },
-        'no sessions',
-      );
+      shell.table(items, 'no sessions', {
+        ID: 'id',
+        METHOD: 'method',
+        ADDRESS: 'address',
+        STARTED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+        USED: ({ isCurrent, lastUsedAt }) => (isCurrent ? 'this session' : formatAgo(lastUsedAt, Date.now())),
+        EXPIRES: 'expiresAt',
+      });
     });
 
   session

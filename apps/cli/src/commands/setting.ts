@@ -31,16 +31,12 @@ export function registerSetting(program: Command, shell: Shell): void {
     .description('list settings and their current values')
     .action(async () => {
       const { items } = await shell.api.get('/settings');
-      shell.table(
-        items,
-        {
-          KEY: ({ key }) => key,
-          VALUE: ({ value }) => JSON.stringify(value),
-          SET: ({ isDefault }) => (isDefault ? 'no' : 'yes'),
-          DESCRIPTION: ({ about }) => about,
-        },
-        'no settings',
-      );
+      shell.table(items, 'no settings', {
+        KEY: 'key',
+        VALUE: ({ value }) => JSON.stringify(value),
+        SET: ({ isDefault }) => (isDefault ? 'no' : 'yes'),
+        DESCRIPTION: 'about',
+      });
     });
 
   setting

@@ -1,7 +1,7 @@
 import { SHARE_ACCESS, type ShareAccess, type SharingView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { renderFacts, renderTable } from '../output/table.js';
+import { renderFacts, renderSection } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
 const GRANTEE = 'a user of its department, or group:NAME';
@@ -78,9 +78,5 @@ function renderSharing({ drvm, owner, isPrivate, access, shares }: SharingView):
     ],
     ['Your access', access],
   ]);
-  if (shares.length === 0) return facts;
-  return `${facts}\n${renderTable(
-    ['SHARED WITH', 'ACCESS'],
-    shares.map((share) => [share.grantee, share.access]),
-  )}`;
+  return facts + renderSection('', shares, { 'SHARED WITH': 'grantee', ACCESS: 'access' });
 }

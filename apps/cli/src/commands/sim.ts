@@ -3,7 +3,7 @@ import { parseNumber } from '@drvs/input';
 import type { DayReport, Trace } from '@drvs/policy';
 import type { Command } from 'commander';
 import { Exit, Failure, usage } from '../failure.js';
-import { renderTable } from '../output/table.js';
+import { renderColumns } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { readTrace } from './trace-file.js';
 
@@ -97,42 +97,27 @@ async function readPolicy(path: string): Promise<object> {
 
 function render(report: DayReport): string {
   const { nodes, virtualSeconds, seed, drvms, failures, trace, violations, contenders } = report;
-  const rows = contenders.map((day) => [
-    day.name,
-    percent(day.utilisation),
-    day.energyKWh.toFixed(0),
-    day.lowerBoundKWh.toFixed(0),
-    (day.lowerBoundKWh > 0 ? day.energyKWh / day.lowerBoundKWh : 1).toFixed(2),
-    (day.cpuHours.delivered > 0 ? (day.energyKWh * 1000) / day.cpuHours.delivered : 0).toFixed(1),
-    day.nodeHoursOn.toFixed(0),
-    percent(day.cpuHours.wanted > 0 ? day.cpuHours.delivered / day.cpuHours.wanted : 1),
-    day.guaranteeMissedCpuHours.toFixed(1),
-    `${day.moves.slices}+${day.moves.processes}`,
-    day.moves.gib.toFixed(0),
-    `${day.switches.off}/${day.switches.on}`,
-    `${day.batches.placed}/${day.batches.refused}`,
-    day.jobs?.ended ? day.jobs.meanBoundedSlowdown.toFixed(1) : '-',
-  ]);
-  const head = [
-    'POLICY',
-    'USED',
-    'KWH',
-    'BOUND',
-    'RATIO',
-    'WH/VCPU-H',
-    'NODE-H',
-    'DELIVERED',
-    'MISSED',
-    'MOVES',
-    'GIB',
-    'OFF/ON',
-    'BATCHES',
-    'SLOWDOWN',
-  ];
+  const table = renderColumns(contenders, {
+    POLICY: 'name',
+    USED: ({ utilisation }) => percent(utilisation),
+    KWH: ({ energyKWh }) => energyKWh.toFixed(0),
+    BOUND: ({ lowerBoundKWh }) => lowerBoundKWh.toFixed(0),
+    RATIO: ({ energyKWh, lowerBoundKWh }) => (lowerBoundKWh > 0 ? energyKWh / lowerBoundKWh : 1).toFixed(2),
+    'WH/VCPU-H': ({ energyKWh, cpuHours: { delivered } }) =>
+      (delivered > 0 ? (energyKWh * 1000) / delivered : 0).toFixed(1),
+    'NODE-H': ({ nodeHoursOn }) => nodeHoursOn.toFixed(0),
+    DELIVERED: ({ cpuHours: { wanted, delivered } }) => percent(wanted > 0 ? delivered / wanted : 1),
+    MISSED: ({ guaranteeMissedCpuHours }) => guaranteeMissedCpuHours.toFixed(1),
+    MOVES: ({ moves }) => `${moves.slices}+${moves.processes}`,
+    GIB: ({ moves }) => moves.gib.toFixed(0),
+    'OFF/ON': ({ switches }) => `${switches.off}/${switches.on}`,
+    BATCHES: ({ batches }) => `${batches.placed}/${batches.refused}`,
+    SLOWDOWN: ({ jobs }) => (jobs?.ended ? jobs.meanBoundedSlowdown.toFixed(1) : '-'),
+  });
   return [
     `${nodes} nodes, ${virtualSeconds / 3600} hours, seed ${seed}: ${drvms.residents} DRVMs all day, ${drvms.batches} batches, ${failures} nodes fail\n`,
     trace ? `load of a trace (${trace.format}, ${trace.lines} lines, ${trace.unused} unused)\n\n` : '\n',
-    renderTable(head, rows),
+    table,
     '\nUSED: of the nodes that were on; DELIVERED: of CPU demand up to ceilings; MISSED: vCPU hours within guarantees;\n',
     'MOVES: of slices and of processes; BATCHES: placed and rejected; SLOWDOWN: of queued jobs, bounded mean;\n',
     'BOUND: least kWh for the work that this policy delivered; RATIO: KWH over BOUND.\n',

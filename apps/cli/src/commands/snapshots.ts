@@ -23,11 +23,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .action(async (name: string) => {
       const found = await list(shell, name);
-      shell.table(
-        found,
-        { NAME: (snapshot) => snapshot.name },
-        `no snapshots; create one with \`drvs drvm snapshot ${name}\``,
-      );
+      shell.table(found, `no snapshots; create one with \`drvs drvm snapshot ${name}\``, { NAME: 'name' });
     });
 
   drvm

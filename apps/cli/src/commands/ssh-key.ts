@@ -39,13 +39,13 @@ export function registerSshKey(program: Command, shell: Shell): void {
     .action(async (query: { user?: string }) => {
       shell.table(
         (await shell.api.get('/ssh/keys', { query })).items,
+        'no keys; add one with `drvs ssh-key add ~/.ssh/id_ed25519.pub`',
         {
-          ID: ({ id }) => id,
-          NAME: ({ name }) => name,
-          FINGERPRINT: ({ fingerprint }) => fingerprint,
+          ID: 'id',
+          NAME: 'name',
+          FINGERPRINT: 'fingerprint',
           USED: ({ lastUsedAt }) => (lastUsedAt ? formatAgo(lastUsedAt, Date.now()) : 'never'),
         },
-        'no keys; add one with `drvs ssh-key add ~/.ssh/id_ed25519.pub`',
       );
       if (!shell.isJson) shell.note(await howToConnect());
     });

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { bodyOf, EXIT_INTERRUPTED, Exit, Failure } from '../failure.js';
-import { renderTable } from '../output/table.js';
+import { renderColumns } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { type DataFolder, dataFolder, readStack } from '../stack/data-folder.js';
 import { assertPurgeable, keptRunning, purge, stopStack } from '../stack/down.js';
@@ -114,15 +114,12 @@ export function registerStack(program: Command, shell: Shell): void {
       shell.result(status, () => {
         if (status.parts.length === 0)
           return `nothing is running (${folder.root}); start it with \`drvs up\`\n`;
-        const table = renderTable(
-          ['PART', 'STATE', 'PID', 'DETAIL'],
-          status.parts.map(({ name, state, pid, detail }) => [
-            name,
-            state,
-            pid === null ? '-' : String(pid),
-            detail,
-          ]),
-        );
+        const table = renderColumns(status.parts, {
+          PART: 'name',
+          STATE: 'state',
+          PID: 'pid',
+          DETAIL: 'detail',
+        });
         return `${table}\n${status.healthy ? 'healthy' : 'not healthy'}: ${status.url}\n`;
       });
       if (!status.healthy) throw new Exit(1);

@@ -12,12 +12,12 @@ export function registerSwitch(program: Command, shell: Shell): void {
       if ((department ?? join) === undefined)
         return shell.table(
           (await shell.api.get('/auth/departments')).items,
+          'an API token stays in its department',
           {
             DEPARTMENT: ({ tenant }) => tenant ?? '(all)',
-            USER: ({ user }) => user,
+            USER: 'user',
             CURRENT: ({ isCurrent }) => (isCurrent ? 'yes' : ''),
           },
-          'an API token stays in its department',
         );
       if (department !== undefined && join !== undefined) throw usage('give either a department or --join');
       const now = await (join === undefined

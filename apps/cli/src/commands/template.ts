@@ -98,16 +98,12 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .description('list the templates you can use')
     .action(async () => {
       const { items } = await shell.api.get('/templates');
-      shell.table(
-        items,
-        {
-          NAME: ({ name }) => name,
-          DEPARTMENT: ({ tenant }) => tenant ?? '(all)',
-          SETTINGS: ({ body }) => JSON.stringify(body),
-          DESCRIPTION: ({ description }) => description,
-        },
-        'no templates; create one with `drvs template create NAME --cpu 1 --memory 512Mi`',
-      );
+      shell.table(items, 'no templates; create one with `drvs template create NAME --cpu 1 --memory 512Mi`', {
+        NAME: 'name',
+        DEPARTMENT: ({ tenant }) => tenant ?? '(all)',
+        SETTINGS: ({ body }) => JSON.stringify(body),
+        DESCRIPTION: 'description',
+      });
     });
 
   template

@@ -32,16 +32,16 @@ export function registerTenant(program: Command, shell: Shell): void {
     .action(async () => {
       shell.table(
         await shell.api.list('/tenants'),
+        'no departments yet; create one with `drvs tenant create NAME`',
         {
-          NAME: ({ name }) => name,
+          NAME: 'name',
           CPU: ({ used, quota }) => share(formatCpu(used.cpu), quota.cpu, formatCpu),
           MEMORY: ({ used, quota }) => share(formatMiB(used.memoryMiB), quota.memoryMiB, formatMiB),
           DISK: ({ used, quota }) => share(`${used.diskGiB} GiB`, quota.diskGiB, (gib) => `${gib} GiB`),
           DEVICES: ({ devices }) => renderDevices(devices),
-          WEIGHT: ({ weight }) => String(weight),
+          WEIGHT: 'weight',
           SHARE: ({ dominantShare }) => renderShare(dominantShare),
         },
-        'no departments yet; create one with `drvs tenant create NAME`',
       );
     });
 

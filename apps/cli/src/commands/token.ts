@@ -56,20 +56,16 @@ export function registerToken(program: Command, shell: Shell): void {
     .alias('ls')
     .description('list tokens, without their secrets')
     .action(async () => {
-      shell.table(
-        await shell.api.list('/tokens'),
-        {
-          ID: ({ id }) => id,
-          NAME: ({ name }) => name,
-          ROLE: ({ role }) => role,
-          DEPARTMENT: ({ tenant }) => tenant ?? '-',
-          EXPIRES: ({ expiresAt }) => expiresAt ?? 'never',
-          USED: ({ lastUsedAt }) => formatAgo(lastUsedAt, Date.now()),
-          PARENT: ({ parentId }) => parentId ?? '-',
-          LIMIT: ({ drvm, access }) => (drvm ? `${drvm} (${access})` : '-'),
-        },
-        'no tokens',
-      );
+      shell.table(await shell.api.list('/tokens'), 'no tokens', {
+        ID: 'id',
+        NAME: 'name',
+        ROLE: 'role',
+        DEPARTMENT: 'tenant',
+        EXPIRES: ({ expiresAt }) => expiresAt ?? 'never',
+        USED: ({ lastUsedAt }) => formatAgo(lastUsedAt, Date.now()),
+        PARENT: 'parentId',
+        LIMIT: ({ drvm, access }) => (drvm ? `${drvm} (${access})` : '-'),
+      });
     });
 
   token

@@ -1,7 +1,7 @@
 import type { NodeView, ProcessRow } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { sleep } from '../api/client.js';
-import { renderTable } from '../output/table.js';
+import { renderColumns } from '../output/table.js';
 import { formatBytes, formatCpu, formatMiB, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -64,43 +64,31 @@ export function registerTop(program: Command, shell: Shell): void {
 }
 
 function render(snapshot: Snapshot, before: Snapshot | null, rows: number): string {
-  const nodes = renderTable(
-    ['NODE', 'STATE', 'CPU', 'MEMORY'],
-    snapshot.nodes.map(({ name, state, used, capacity }) => [
-      name,
-      state,
-      `${formatCpu(used.cpu)}/${formatCpu(capacity.cpu)}`,
-      `${formatMiB(used.memoryMiB)}/${formatMiB(capacity.memoryMiB)}`,
-    ]),
-  );
+  const nodes = renderColumns(snapshot.nodes, {
+    NODE: 'name',
+    STATE: 'state',
+    CPU: ({ used, capacity }) => `${formatCpu(used.cpu)}/${formatCpu(capacity.cpu)}`,
+    MEMORY: ({ used, capacity }) => `${formatMiB(used.memoryMiB)}/${formatMiB(capacity.memoryMiB)}`,
+  });
   const elapsedMs = before === null ? 0 : Date.parse(snapshot.at) - Date.parse(before.at);
   const keyOf = ({ drvm, pid, startedAt }: Snapshot['processes'][number]): string =>
     `${drvm} ${pid} ${startedAt}`;
   const earlier = new Map(before?.processes.map((row) => [keyOf(row), row.cpuMs]));
   const withShare = snapshot.processes.map((row) => {
     const was = earlier.get(keyOf(row));
-    return {
-      row,
-      share: was === undefined || elapsedMs <= 0 ? null : Math.max(0, (row.cpuMs - was) / elapsedMs),
-    };
+    const share = was === undefined || elapsedMs <= 0 ? null : Math.max(0, (row.cpuMs - was) / elapsedMs);
+    return { ...row, share };
   });
-  withShare.sort(
-    (a, b) => (b.share ?? 0) - (a.share ?? 0) || b.row.cpuMs - a.row.cpuMs || a.row.pid - b.row.pid,
-  );
+  withShare.sort((a, b) => (b.share ?? 0) - (a.share ?? 0) || b.cpuMs - a.cpuMs || a.pid - b.pid);
   const room = Math.max(3, rows - snapshot.nodes.length - 5);
-  return `${snapshot.at}\n\n${nodes}\n${renderTable(
-    ['DRVM', 'PID', 'NODE', 'STATE', '%CPU', 'TIME', 'MEMORY', 'COMMAND'],
-    withShare
-      .slice(0, room)
-      .map(({ row, share }) => [
-        row.drvm,
-        String(row.pid),
-        row.node,
-        row.state,
-        share === null ? '-' : (share * 100).toFixed(1),
-        formatMs(row.cpuMs),
-        formatBytes(row.memoryBytes),
-        row.command,
-      ]),
-  )}`;
+  return `${snapshot.at}\n\n${nodes}\n${renderColumns(withShare.slice(0, room), {
+    DRVM: 'drvm',
+    PID: 'pid',
+    NODE: 'node',
+    STATE: 'state',
+    '%CPU': ({ share }) => (share === null ? '-' : (share * 100).toFixed(1)),
+    TIME: ({ cpuMs }) => formatMs(cpuMs),
+    MEMORY: ({ memoryBytes }) => formatBytes(memoryBytes),
+    COMMAND: 'command',
+  })}`;
 }

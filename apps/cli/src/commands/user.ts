@@ -82,20 +82,16 @@ export function registerUser(program: Command, shell: Shell): void {
     .alias('ls')
     .description('list users')
     .action(async () => {
-      shell.table(
-        await shell.api.list('/users'),
-        {
-          NAME: ({ name }) => name,
-          ROLE: ({ role }) => role,
-          DEPARTMENT: ({ tenant }) => tenant ?? '-',
-          CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
-          STATE: ({ state }) => state,
-          'DISPLAY NAME': ({ displayName }) => displayName ?? '-',
-          EMAIL: ({ email }) => email ?? '-',
-          RESTRICTED: ({ restricted }) => (restricted ? 'yes' : 'no'),
-        },
-        'no users',
-      );
+      shell.table(await shell.api.list('/users'), 'no users', {
+        NAME: 'name',
+        ROLE: 'role',
+        DEPARTMENT: 'tenant',
+        CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+        STATE: 'state',
+        'DISPLAY NAME': 'displayName',
+        EMAIL: 'email',
+        RESTRICTED: ({ restricted }) => (restricted ? 'yes' : 'no'),
+      });
     });
 
   const show = (view: UserView): void =>

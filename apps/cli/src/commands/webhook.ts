@@ -39,20 +39,16 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .alias('ls')
     .description('list webhooks')
     .action(async () => {
-      shell.table(
-        await shell.api.list('/webhooks'),
-        {
-          ID: ({ id }) => id,
-          URL: ({ url }) => url,
-          EVENTS: ({ events }) => events.join(','),
-          DEPARTMENT: ({ tenant }) => tenant ?? '-',
-          STATE: ({ state }) => state,
-          WAITING: ({ pending }) => String(pending),
-          DEAD: ({ dead }) => String(dead),
-          DELIVERED: ({ lastSuccessAt }) => formatAgo(lastSuccessAt, Date.now()),
-        },
-        'no webhooks',
-      );
+      shell.table(await shell.api.list('/webhooks'), 'no webhooks', {
+        ID: 'id',
+        URL: 'url',
+        EVENTS: ({ events }) => events.join(','),
+        DEPARTMENT: 'tenant',
+        STATE: 'state',
+        WAITING: 'pending',
+        DEAD: 'dead',
+        DELIVERED: ({ lastSuccessAt }) => formatAgo(lastSuccessAt, Date.now()),
+      });
     });
 
   webhook
@@ -121,17 +117,17 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .action(async (id: string, options: { state?: WebhookDeliveryView['state'] }) => {
       shell.table(
         await shell.api.list('/webhooks/{id}/deliveries', { id, query: options, max: LISTED }),
+        'no deliveries',
         {
-          ID: (row) => row.id,
-          EVENT: ({ event }) => event,
-          KIND: ({ kind }) => kind,
-          STATE: ({ state }) => state,
-          ATTEMPTS: ({ attempts }) => String(attempts),
-          STATUS: ({ status }) => (status === null ? '-' : String(status)),
+          ID: 'id',
+          EVENT: 'event',
+          KIND: 'kind',
+          STATE: 'state',
+          ATTEMPTS: 'attempts',
+          STATUS: 'status',
           AT: ({ endedAt, createdAt }) => endedAt ?? createdAt,
           ERROR: ({ error }) => error ?? '',
         },
-        'no deliveries',
       );
     });
 

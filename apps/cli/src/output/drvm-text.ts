@@ -3,7 +3,7 @@ import type { DrvmView } from '@drvs/contracts';
 import { GuestHardware, GuestRow } from '@drvs/contracts';
 import { formatAgo, formatCpu, formatMiB } from '../quantities.js';
 import { renderOutages } from './plan-text.js';
-import { renderFacts, renderTable } from './table.js';
+import { renderColumns, renderFacts, renderSection } from './table.js';
 
 export function renderDrvm(view: DrvmView): string {
   return (
@@ -26,23 +26,15 @@ export function renderDrvm(view: DrvmView): string {
       ['Shutdown timeout', view.shutdownSeconds === undefined ? null : `${view.shutdownSeconds} s`],
       ['Created', formatAgo(view.createdAt, Date.now())],
     ]) +
-    (view.nodes.length === 0
-      ? ''
-      : `\n${renderTable(
-          ['NODE', 'CPU', 'MEMORY', 'DISK', 'STATE', 'ISOLATION'],
-          view.nodes.map((slice) => [
-            slice.isHome
-              ? `${slice.node} (primary)`
-              : slice.isInStep
-                ? `${slice.node} (in sync)`
-                : slice.node,
-            cpuWords(slice),
-            formatMiB(slice.memoryMiB),
-            `${slice.diskGiB} GiB`,
-            slice.state,
-            slice.isolation,
-          ]),
-        )}`)
+    renderSection('', view.nodes, {
+      NODE: ({ node, isHome, isInStep }) =>
+        isHome ? `${node} (primary)` : isInStep ? `${node} (in sync)` : node,
+      CPU: cpuWords,
+      MEMORY: ({ memoryMiB }) => formatMiB(memoryMiB),
+      DISK: ({ diskGiB }) => `${diskGiB} GiB`,
+      STATE: 'state',
+      ISOLATION: 'isolation',
+    })
   );
 }
 
@@ -65,22 +57,19 @@ const REMOTE_MEMORY_USE =
   'Remote memory is swap on other nodes. It suits large, mostly cold data; a program that keeps using more than\nthe local memory is slow. CPUs do not add up.\n';
 
 export function renderGuests(guests: readonly GuestRow[]): string {
-  const table = renderTable(
-    ['GUEST', 'STATE', 'NODE', 'ADDRESS', 'RUNS BY', 'CPUS', 'LOCAL', 'REMOTE', 'PAGING', 'DISK', 'AGENT'],
-    guests.map((guest) => [
-      guest.name,
-      guest.state,
-      guest.node ?? '-',
-      guest.address,
-      guest.accelerator === null ? '-' : { kvm: 'KVM', tcg: 'emulation' }[guest.accelerator],
-      String(guest.cpus),
-      formatMiB(guest.localMemoryMiB),
-      formatMiB(guest.remoteMemoryMiB),
-      `${(guest.pagingBytesPerSecond / 2 ** 20).toFixed(1)} MiB/s`,
-      `${guest.diskGiB} GiB`,
-      guest.hasAgent === false ? 'no' : 'yes',
-    ]),
-  );
+  const table = renderColumns(guests, {
+    GUEST: 'name',
+    STATE: 'state',
+    NODE: 'node',
+    ADDRESS: 'address',
+    'RUNS BY': ({ accelerator }) => accelerator && { kvm: 'KVM', tcg: 'emulation' }[accelerator],
+    CPUS: 'cpus',
+    LOCAL: ({ localMemoryMiB }) => formatMiB(localMemoryMiB),
+    REMOTE: ({ remoteMemoryMiB }) => formatMiB(remoteMemoryMiB),
+    PAGING: ({ pagingBytesPerSecond }) => `${(pagingBytesPerSecond / 2 ** 20).toFixed(1)} MiB/s`,
+    DISK: ({ diskGiB }) => `${diskGiB} GiB`,
+    AGENT: ({ hasAgent }) => (hasAgent === false ? 'no' : 'yes'),
+  });
   const details = renderFacts(
     guests.flatMap(({ name, detail, warning }) =>
       [detail, warning].flatMap((text): [string, string][] => (text ? [[name, text]] : [])),
@@ -95,17 +84,14 @@ export function renderGuests(guests: readonly GuestRow[]): string {
 
 export function renderDrvmPlan(plan: Schema<'Plan'>): string {
   return (
-    renderTable(
-      ['STEP', 'NODE', 'CPU', 'MEMORY', 'DISK', 'REASON'],
-      plan.steps.map((step) => [
-        step.action,
-        step.node ?? '-',
-        step.cpu === undefined ? '-' : formatCpu(step.cpu),
-        step.memoryMiB === undefined ? '-' : formatMiB(step.memoryMiB),
-        step.diskGiB === undefined ? '-' : `${step.diskGiB} GiB`,
-        step.reason,
-      ]),
-    ) +
+    renderColumns(plan.steps, {
+      STEP: 'action',
+      NODE: 'node',
+      CPU: ({ cpu }) => (cpu === undefined ? '-' : formatCpu(cpu)),
+      MEMORY: ({ memoryMiB }) => (memoryMiB === undefined ? '-' : formatMiB(memoryMiB)),
+      DISK: ({ diskGiB }) => (diskGiB === undefined ? '-' : `${diskGiB} GiB`),
+      REASON: 'reason',
+    }) +
     renderOutages(plan.steps) +
     (plan.usableDiskGiB === undefined ? '' : `\nUsable disk: ${plan.usableDiskGiB} GiB\n`) +
     (plan.largestJob
@@ -115,12 +101,7 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
       ? ''
       : `Guest memory: ${formatMiB(plan.localMemoryMiB)} local, ${formatMiB(plan.remoteMemoryMiB ?? 0)} remote\n`) +
     (plan.remoteMemoryMiB ? REMOTE_MEMORY_USE : '') +
-    (plan.rejected.length === 0
-      ? ''
-      : `\n${renderTable(
-          ['NOT CHOSEN', 'REASON'],
-          plan.rejected.map(({ what, reason }) => [what, reason]),
-        )}`)
+    renderSection('', plan.rejected, { 'NOT CHOSEN': 'what', REASON: 'reason' })
   );
 }
 

@@ -1,14 +1,15 @@
 import type { JobReport, JobRow, JobUsage } from '@drvs/contracts';
 import { formatAgo, formatInstant, formatMiB, formatMs } from '../quantities.js';
-import { renderFacts } from './table.js';
+import { type Columns, renderFacts } from './table.js';
 
 const stateOf = ({ state, reason }: JobRow): string =>
   reason && reason !== 'None' ? `${state} (${reason})` : state;
+const memoryOf = ({ memoryMiB }: JobRow): string => (memoryMiB > 0 ? formatMiB(memoryMiB) : 'all');
 const instantOf = (at: string | null): string | null => at && formatInstant(at);
 
-export const JOB_COLUMNS: Readonly<Record<string, (job: JobRow) => string>> = {
-  JOB: ({ id }) => id,
-  USER: ({ user }) => user,
+export const JOB_COLUMNS: Columns<JobRow> = {
+  JOB: 'id',
+  USER: 'user',
   STATE: stateOf,
   START: ({ expectedStartAt, startedAt }) =>
     expectedStartAt
@@ -17,16 +18,16 @@ export const JOB_COLUMNS: Readonly<Record<string, (job: JobRow) => string>> = {
         ? formatAgo(startedAt, Date.now())
         : '-',
   TIME: ({ startedAt, elapsedSeconds }) => (startedAt ? formatMs(elapsedSeconds * 1_000) : '-'),
-  CPUS: ({ cpus }) => String(cpus),
-  MEMORY: ({ memoryMiB }) => (memoryMiB > 0 ? formatMiB(memoryMiB) : 'all'),
+  CPUS: 'cpus',
+  MEMORY: memoryOf,
   NODES: ({ nodes }) => nodes.join(',') || '-',
-  NAME: ({ name }) => name,
+  NAME: 'name',
 };
 
-export const USAGE_COLUMNS: Readonly<Record<string, (usage: JobUsage) => string>> = {
-  MONTH: ({ month }) => month,
-  USER: ({ user }) => user,
-  RUNS: ({ runs }) => String(runs),
+export const USAGE_COLUMNS: Columns<JobUsage> = {
+  MONTH: 'month',
+  USER: 'user',
+  RUNS: 'runs',
   'CPU-H': ({ cpuHours }) => cpuHours.toFixed(2),
   'USED CPU-H': ({ usedCpuHours }) => usedCpuHours.toFixed(2),
   'GIB-H': ({ memoryGiBHours }) => memoryGiBHours.toFixed(2),
@@ -55,7 +56,7 @@ export function renderJob(job: JobRow): string {
         (timeLimitSeconds ? formatMs(timeLimitSeconds * 1_000) : 'unlimited'),
     ],
     ['CPUs', used((job.usedCpuSeconds / Math.max(1, elapsedSeconds)).toFixed(2)) + job.cpus],
-    ['Memory', used(formatMiB(job.peakMemoryMiB)) + JOB_COLUMNS.MEMORY!(job)],
+    ['Memory', used(formatMiB(job.peakMemoryMiB)) + memoryOf(job)],
     ['GPUs', job.gpus > 0 ? String(job.gpus) : null],
     ['Nodes', job.nodes.join(', ')],
     ['Tasks', job.pids.join(', ')],

@@ -8,7 +8,7 @@ import {
   type PlanRejectionView,
 } from '@drvs/contracts';
 import { formatBytes, formatCpu, formatMiB } from '../quantities.js';
-import { renderTable } from './table.js';
+import { renderSection, renderTable } from './table.js';
 
 /** Plans and what came of them, for people. */
 export function renderPlan(plan: ClusterPlanView): string {
@@ -21,7 +21,7 @@ export function renderPlan(plan: ClusterPlanView): string {
           ['STEP', 'WHAT', 'WHERE', 'CPU', 'SIZE', 'REASON'],
           steps.map(describe),
         )}\nGain: ${gain.summary}\nCost: ${cost.summary}\n${renderOutages(steps)}`;
-  return rejected.length === 0 ? done : `${done}\n${renderRejected('NOT DONE', rejected)}`;
+  return done + renderRejected('NOT DONE', rejected);
 }
 
 export const renderOutages = (steps: readonly { outages?: Outage[] }[]): string =>
@@ -33,9 +33,8 @@ function describe(step: ClusterPlanStep): string[] {
   const { reason } = step;
   switch (step.action) {
     case 'cordon':
-      return ['cordon', step.node, '-', '-', '-', reason];
     case 'uncordon':
-      return ['uncordon', step.node, '-', '-', '-', reason];
+      return [step.action, step.node, '-', '-', '-', reason];
     case 'remove-node':
       return ['remove', step.node, '-', '-', '-', reason];
     case 'power-off':
@@ -84,10 +83,11 @@ function difference(before: Amounts, after: Amounts): string {
 
 function renderRejected(title: string, rejected: readonly PlanRejectionView[]): string {
   const hasAdvice = rejected.some(({ advice }) => advice !== undefined);
-  return renderTable(
-    hasAdvice ? [title, 'REASON', 'WHAT TO CHANGE'] : [title, 'REASON'],
-    rejected.map(({ what, reason, advice }) => (hasAdvice ? [what, reason, advice ?? '-'] : [what, reason])),
-  );
+  return renderSection('', rejected, {
+    [title]: 'what',
+    REASON: 'reason',
+    ...(hasAdvice && { 'WHAT TO CHANGE': 'advice' }),
+  });
 }
 
 export function renderMoves(outcome: PlanOutcome): string {
@@ -145,10 +145,7 @@ function describeParked({
 /** Of a drain: what has moved, and what stays. */
 export function renderDrained(outcome: PlanOutcome): string {
   const { node, stays } = outcome;
-  return (
-    `${node} is cordoned\n${renderMoves(outcome)}` +
-    (stays.length === 0 ? '' : `\n${renderRejected('STAYS', stays)}`)
-  );
+  return `${node} is cordoned\n${renderMoves(outcome)}${renderRejected('STAYS', stays)}`;
 }
 
 /** Of a restore: what came back, and what stays where it went. */
@@ -157,6 +154,6 @@ export function renderRestored(outcome: PlanOutcome): string {
   const isQuiet = slices.length + moved.length + skipped.length + notDone.length + parked.length === 0;
   return (
     `${node} is up and accepts new programs and DRVMs\n${isQuiet ? '' : renderMoves(outcome)}` +
-    (stays.length === 0 ? '' : `\n${renderRejected('NOT RETURNED', stays)}`)
+    renderRejected('NOT RETURNED', stays)
   );
 }

@@ -37,6 +37,10 @@ export class Progress {
     if (this.#isShown) this.target.write('\r\x1b[K');
     this.#isShown = false;
   }
+
+  [Symbol.dispose](): void {
+    this.clear();
+  }
 }
 
 export function bar(fraction: number): string {

@@ -1,3 +1,26 @@
+type Cell = string | number | null | undefined;
+type CellField<T> = keyof { [Name in keyof T as T[Name] extends Cell ? Name : never]: unknown };
+
+/** By heading: the field that a column shows, or a function of the item. A missing value is shown as `-`. */
+export type Columns<T> = Readonly<Record<string, CellField<T> | ((item: T) => Cell)>>;
+
+export const renderColumns = <T>(items: readonly T[], columns: Columns<T>): string =>
+  renderTable(
+    Object.keys(columns),
+    items.map((item) =>
+      Object.values(columns).map((column) =>
+        String((typeof column === 'function' ? column(item) : item[column]) ?? '-'),
+      ),
+    ),
+  );
+
+/** A table below other output, after an empty line and its title, if that is not empty. Nothing without items. */
+export const renderSection = <T>(
+  title: string,
+  items: readonly T[] | undefined,
+  columns: Columns<T>,
+): string => (items?.length ? `\n${title && `${title}\n`}${renderColumns(items, columns)}` : '');
+
 /** A table as `kubectl` prints one: aligned columns, headings in capitals, no lines; the last column is not padded. */
 export function renderTable(headings: readonly string[], rows: readonly (readonly string[])[]): string {
   const cells = [headings, ...rows].map((row) => row.map(onOneLine));

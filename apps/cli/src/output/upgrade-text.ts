@@ -8,7 +8,7 @@ import {
   type UpgradeRestartView,
 } from '@drvs/contracts';
 import { renderDrained, renderRestored } from './plan-text.js';
-import { renderTable } from './table.js';
+import { renderColumns } from './table.js';
 
 const ACTIONS: Record<UpgradeNodeView['action'], string> = {
   none: 'nothing',
@@ -31,26 +31,21 @@ export const hasWork = ({ nodes, restarts, operation }: UpgradePlanView): boolea
   nodes.some(({ action }) => action === 'drain' || action === 'in-place');
 
 export const renderRestarts = (restarts: UpgradeRestartView[]): string =>
-  `Only a restart can upgrade these DRVMs. It ends their programs and keeps their files.\n\n${renderTable(
-    ['DRVM', 'TENANT', 'PROCESSES', 'REASON'],
-    restarts.map(({ drvm, tenant, processes, reason }) => [drvm, tenant, String(processes), reason]),
-  )}`;
+  `Only a restart can upgrade these DRVMs. It ends their programs and keeps their files.\n\n${renderColumns(restarts, { DRVM: 'drvm', TENANT: 'tenant', PROCESSES: 'processes', REASON: 'reason' })}`;
 
 export function renderUpgradePlan(plan: UpgradePlanView): string {
   const { version, nodes, restarts } = plan;
   if (!hasWork(plan) && nodes.every(({ action }) => action === 'none'))
     return `The API runs ${version}, and no agent or container is older.\n`;
-  const table = renderTable(
-    ['NODE', 'STATE', 'VERSION', 'PLAN'],
-    nodes.map((node) => [
-      node.name,
-      node.state,
-      versionsOf(node),
-      isTooOld(node.agentVersion, version)
+  const table = renderColumns(nodes, {
+    NODE: 'name',
+    STATE: 'state',
+    VERSION: versionsOf,
+    PLAN: ({ agentVersion, action }) =>
+      isTooOld(agentVersion, version)
         ? `too old for a rolling upgrade: stop its containers, and install ${version}`
-        : ACTIONS[node.action],
-    ]),
-  );
+        : ACTIONS[action],
+  });
   const restartsPart = restarts.length > 0 ? [renderRestarts(restarts)] : [];
   return [`The API runs ${version}.\n`, table, ...restartsPart, ...nextStep(plan)].join('\n');
 }

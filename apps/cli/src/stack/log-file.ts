@@ -1,4 +1,5 @@
 /** Logs of the parts: written by the parts themselves (so that they go on when their supervisor dies), kept bounded by it. */
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { copyFile, stat, truncate } from 'node:fs/promises';
 import { valueOr } from '@drvs/contracts';
@@ -6,8 +7,18 @@ import { valueOr } from '@drvs/contracts';
 /** A log larger than this is copied to NAME.1 (replacing the one before) and begun again. */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
-/** Opened for appending: after truncation a writer goes on at the beginning. */
-export const openLog = (path: string): number => openSync(path, 'a', 0o640);
+/** Starts a program in `/`. It appends its output to the log, so after a truncation it goes on at the beginning. */
+export function spawnLogged(
+  path: string,
+  { command, args, ...options }: SpawnOptions & { command: string; args: string[] },
+): ChildProcess {
+  const log = openSync(path, 'a', 0o640);
+  try {
+    return spawn(command, args, { ...options, cwd: '/', stdio: ['ignore', log, log] });
+  } finally {
+    closeSync(log);
+  }
+}
 
 export async function rotate(path: string): Promise<void> {
   const size = (await stat(path).catch(() => null))?.size ?? 0;

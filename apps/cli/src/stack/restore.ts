@@ -1,12 +1,12 @@
 /** `drvs up --restore`: fills the stack's empty database and its secret from a backup, before the API first starts. */
-import { execFile, spawn } from 'node:child_process';
+
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Failure, type FailureBody } from '../failure.js';
-import { openLog } from './log-file.js';
+import { spawnLogged } from './log-file.js';
 import { type Part, partsOf, type StackSettings, setAdminToken } from './parts.js';
 import { programs } from './repository.js';
 
@@ -58,10 +58,7 @@ export async function restoreControlPlane(
 /** Runs a part until the result is disposed of, unless it runs already. */
 async function runFor(part: Part | undefined, logPath: string): Promise<AsyncDisposable | null> {
   if (part === undefined || part.find?.()) return null;
-  const { command, args, ...options } = await part.launch();
-  const log = openLog(logPath);
-  const child = spawn(command, args, { ...options, cwd: '/', stdio: ['ignore', log, log] });
-  closeSync(log);
+  const child = spawnLogged(logPath, await part.launch());
   const ended = once(child, 'close');
   while (!(await part.health()).isHealthy) {
     if (await Promise.race([ended, delay(READY_POLL_MS)]))

@@ -6,12 +6,10 @@
  * is killed leaves them running, and the next one takes them up as they are.
  */
 
-import { spawn } from 'node:child_process';
-import { closeSync } from 'node:fs';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DataFolder } from './data-folder.js';
 import { type LocalNodes, readSwitchedOff, writeSwitchedOff } from './local-power.js';
-import { openLog, rotate, sizeOf, tail } from './log-file.js';
+import { rotate, sizeOf, spawnLogged, tail } from './log-file.js';
 import { longestGuestStopMs, runningContainersOf } from './node-containers.js';
 import { AFTER_STOP_MS, type Part } from './parts.js';
 import { endProcess, identify, isAlive, type ProcessIdentity, signalProcess } from './process-identity.js';
@@ -114,29 +112,16 @@ class Keeper {
         return `could not be started: ${(error as Error).message}`;
       }
       if (this.#isToEnd) return 'was not started';
-      const log = openLog(this.folder.logOf(this.part.name));
-      try {
-        const { command, args, env, uid, gid } = launch;
-        const child = spawn(command, args, {
-          env,
-          uid,
-          gid,
-          cwd: '/',
-          detached: true,
-          stdio: ['ignore', log, log],
-        });
-        child.on('error', (error) => {
-          ended = `could not be started: ${error.message}`;
-        });
-        child.on('exit', (code, signal) => {
-          ended = signal ? `was terminated by ${signal}` : `exited with code ${code}`;
-          if (this.status.process?.pid === child.pid) this.#wake?.();
-        });
-        child.unref();
-        identity = child.pid === undefined ? null : identify(child.pid);
-      } finally {
-        closeSync(log);
-      }
+      const child = spawnLogged(this.folder.logOf(this.part.name), { ...launch, detached: true });
+      child.on('error', (error) => {
+        ended = `could not be started: ${error.message}`;
+      });
+      child.on('exit', (code, signal) => {
+        ended = signal ? `was terminated by ${signal}` : `exited with code ${code}`;
+        if (this.status.process?.pid === child.pid) this.#wake?.();
+      });
+      child.unref();
+      identity = child.pid === undefined ? null : identify(child.pid);
       // The events come when the loop turns.
       if (identity === null) await sleep(20);
     }
@@ -241,26 +226,17 @@ export async function stopPart(
   }
   const launch = part.afterStop?.();
   if (!launch) return;
-  const log = openLog(folder.logOf(part.name));
-  try {
-    const child = spawn(launch.command, launch.args, {
-      env: launch.env,
-      cwd: '/',
-      stdio: ['ignore', log, log],
-    });
-    const timer = setTimeout(
-      () => child.kill('SIGKILL'),
-      AFTER_STOP_MS + longestGuestStopMs(folder.node(part.name)),
-    );
-    const code = await new Promise<number | null>((resolve) => {
-      child.on('error', () => resolve(null));
-      child.on('exit', resolve);
-    });
-    clearTimeout(timer);
-    if (code !== 0) report(`the containers of ${part.name} were not all stopped (exit ${code}): see its log`);
-  } finally {
-    closeSync(log);
-  }
+  const child = spawnLogged(folder.logOf(part.name), launch);
+  const timer = setTimeout(
+    () => child.kill('SIGKILL'),
+    AFTER_STOP_MS + longestGuestStopMs(folder.node(part.name)),
+  );
+  const code = await new Promise<number | null>((resolve) => {
+    child.on('error', () => resolve(null));
+    child.on('exit', resolve);
+  });
+  clearTimeout(timer);
+  if (code !== 0) report(`the containers of ${part.name} were not all stopped (exit ${code}): see its log`);
 }
 
 /** Agents first (with their containers), side by side; then one after another what others need. */

@@ -4,7 +4,7 @@
  */
 
 import { spawn } from 'node:child_process';
-import { closeSync, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { dirname } from 'node:path';
@@ -31,7 +31,7 @@ import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
 import { stopStack } from './down.js';
 import { changedExposure, type Exposure, publicUrlOf } from './exposure.js';
 import { makeLocalPool } from './local-pool.js';
-import { openLog, tail } from './log-file.js';
+import { spawnLogged, tail } from './log-file.js';
 import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './parts.js';
 import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
 import { clusterFolder, findPostmaster, initialise, isInitialised, preparePostgres } from './postgres.js';
@@ -388,37 +388,28 @@ async function startSupervisor(
   folder: DataFolder,
   options: UpOptions,
 ): Promise<ProcessIdentity> {
-  const log = openLog(folder.logOf('supervisor'));
-  try {
-    const child = spawn(
-      process.execPath,
-      [programs(root).supervisor, root, folder.root, ...(options.portal ? [] : ['--no-portal'])],
-      {
-        cwd: '/',
-        detached: true,
-        stdio: ['ignore', log, log],
-        env: { ...process.env, [STACK_MARK]: folder.root },
-      },
-    );
-    let ended = false;
-    child.on('exit', () => {
-      ended = true;
-    });
-    child.unref();
-    const deadline = new Deadline(SUPERVISOR_WITHIN_MS);
-    for (;;) {
-      const run = readRunFile(folder);
-      if (run && run.supervisor.pid === child.pid) return run.supervisor;
-      if (ended || deadline.hasPassed) {
-        throw new Failure('StartFailed', 'the supervisor did not start', {
-          hint: `See ${folder.logOf('supervisor')}.`,
-          details: { log: tail(folder.logOf('supervisor'), 10) },
-        });
-      }
-      await new Promise((resolve) => setTimeout(resolve, 50));
+  const child = spawnLogged(folder.logOf('supervisor'), {
+    command: process.execPath,
+    args: [programs(root).supervisor, root, folder.root, ...(options.portal ? [] : ['--no-portal'])],
+    detached: true,
+    env: { ...process.env, [STACK_MARK]: folder.root },
+  });
+  let ended = false;
+  child.on('exit', () => {
+    ended = true;
+  });
+  child.unref();
+  const deadline = new Deadline(SUPERVISOR_WITHIN_MS);
+  for (;;) {
+    const run = readRunFile(folder);
+    if (run && run.supervisor.pid === child.pid) return run.supervisor;
+    if (ended || deadline.hasPassed) {
+      throw new Failure('StartFailed', 'the supervisor did not start', {
+        hint: `See ${folder.logOf('supervisor')}.`,
+        details: { log: tail(folder.logOf('supervisor'), 10) },
+      });
     }
-  } finally {
-    closeSync(log);
+    await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 
