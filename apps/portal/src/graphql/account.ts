@@ -10,7 +10,6 @@ export const TokensQuery = graphql(`
         tenant
         drvm
         access
-        createdAt
         expiresAt
         lastUsedAt
       }
@@ -41,7 +40,6 @@ export const FingerprintQuery = graphql(`
 export const CreateTokenMutation = graphql(`
   mutation CreateToken($name: String!, $role: String, $tenant: String, $drvm: ID, $access: String, $expiresInDays: Float) {
     createToken(name: $name, role: $role, tenant: $tenant, drvm: $drvm, access: $access, expiresInDays: $expiresInDays) {
-      id
       token
     }
   }

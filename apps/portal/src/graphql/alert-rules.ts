@@ -35,7 +35,6 @@ export const ChangeAlertRuleMutation = graphql(`
   mutation ChangeAlertRule($rule: String!, $input: AlertRuleChangeInput!) {
     changeAlertRule(rule: $rule, input: $input) {
       id
-      enabled
     }
   }
 `);

@@ -44,7 +44,6 @@ export const SilenceAlertMutation = graphql(`
   mutation SilenceAlert($id: ID!, $seconds: Int!) {
     silenceAlert(id: $id, seconds: $seconds) {
       id
-      silencedUntil
     }
   }
 `);

@@ -27,7 +27,6 @@ export const VerifyAuditMutation = graphql(`
     verifyAudit {
       intact
       entries
-      archived
       firstBroken
       headHash
     }

@@ -6,7 +6,6 @@ graphql(`
     id
     name
     state
-    exclusiveTo
     lastSeenAt
     agentVersion
     containerVersions
@@ -25,13 +24,11 @@ graphql(`
       drvm
       drvmId
       tenant
-      index
       cpu
       ceilingCpu
       heldCpu
       memoryMiB
       diskGiB
-      exclusive
       state
       usedCpu
       usedMemoryMiB
@@ -123,7 +120,6 @@ export const NodeQuery = graphql(`
       }
       interfaces {
         name
-        mac
         addresses
         speedMbps
         state

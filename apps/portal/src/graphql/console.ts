@@ -4,10 +4,7 @@ export const ConsolesQuery = graphql(`
   query Consoles($drvm: ID!) {
     consoles(drvm: $drvm) {
       console
-      pid
       command
-      viewers
-      startedAt
     }
   }
 `);

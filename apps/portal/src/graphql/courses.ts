@@ -9,7 +9,6 @@ graphql(`
     template
     dvos
     owner
-    perTeam
     state
     endsAt
     deletesAt

@@ -11,7 +11,6 @@ graphql(`
       cpu
       memoryMiB
       diskGiB
-      networkMbps
     }
     used {
       ...AmountFields
@@ -62,7 +61,6 @@ export const CreateDepartmentMutation = graphql(`
   mutation CreateDepartment($name: String!, $quota: QuotaInput) {
     createTenant(name: $name, quota: $quota) {
       id
-      name
     }
   }
 `);
@@ -104,8 +102,6 @@ export const ChangeUserMutation = graphql(`
   mutation ChangeUser($name: String!, $input: UserChangeInput!) {
     changeUser(name: $name, input: $input) {
       id
-      role
-      tenant
     }
   }
 `);

@@ -17,7 +17,6 @@ export const DrvmsQuery = graphql(`
         suspended
         detail
         detailText
-        createdAt
         slices {
           id
           node
@@ -70,7 +69,6 @@ export const DrvmQuery = graphql(`
       suspended
       detail
       detailText
-      createdAt
       generation
       replicas
       usableDiskGiB
@@ -88,7 +86,6 @@ export const DrvmQuery = graphql(`
       slices {
         id
         node
-        index
         isHome
         isInStep
         cpu
@@ -96,7 +93,6 @@ export const DrvmQuery = graphql(`
         heldCpu
         memoryMiB
         diskGiB
-        exclusive
         state
         usedCpu
         usedMemoryMiB
@@ -105,11 +101,7 @@ export const DrvmQuery = graphql(`
       operations(first: 20) {
         id
         kind
-        state
-        progress
-        subject
         createdAt
-        endedAt
       }
     }
   }
@@ -163,7 +155,6 @@ export const EndedProcessesQuery = graphql(`
 export const OutputSubscription = graphql(`
   subscription Output($drvm: ID!, $pid: Int!, $offset: Float) {
     output(drvm: $drvm, pid: $pid, offset: $offset) {
-      stream
       offset
       nextOffset
       text
@@ -257,7 +248,6 @@ export const RunProgramMutation = graphql(`
   mutation RunProgram($drvm: ID!, $input: RunProgramInput!) {
     runProgram(drvm: $drvm, input: $input) {
       pid
-      node
     }
   }
 `);
@@ -288,7 +278,6 @@ export const MigrateProcessMutation = graphql(`
   mutation MigrateProcess($drvm: ID!, $pid: Int!, $to: String!) {
     migrateProcess(drvm: $drvm, pid: $pid, to: $to) {
       id
-      state
     }
   }
 `);

@@ -11,16 +11,11 @@ export const EnergyQuery = graphql(`
         nodesOff
       }
       today {
-        from
-        to
         kWh
-        allOnKWh
         savedKWh
         measured
       }
       month {
-        from
-        to
         kWh
         allOnKWh
         savedKWh

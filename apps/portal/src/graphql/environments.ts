@@ -11,7 +11,6 @@ graphql(`
     kernels
     sizeBytes
     drvms
-    builtAt
   }
 `);
 
@@ -44,7 +43,6 @@ export const CourseEnvironmentQuery = graphql(`
 export const PlanEnvironmentMutation = graphql(`
   mutation PlanEnvironment($input: SoftwareInput!) {
     planEnvironment(input: $input) {
-      packages
       noticeTexts
     }
   }

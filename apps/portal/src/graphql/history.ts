@@ -5,14 +5,12 @@ export const HistoryQuery = graphql(`
     telemetryHistory(drvm: $drvm, node: $node, metric: $metric, step: $step) {
       from
       to
-      stepSeconds
       series {
         node
         metric
         points {
           at
           mean
-          max
         }
       }
     }

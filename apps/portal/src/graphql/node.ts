@@ -22,7 +22,6 @@ export const NodePowerQuery = graphql(`
 export const NodeRulesQuery = graphql(`
   query NodeRulesDetail($node: String!) {
     nodeRules(node: $node) {
-      nodeId
       site
       rack
       taints
@@ -44,7 +43,6 @@ export const DrainNodeMutation = graphql(`
   mutation DrainNode($name: String!) {
     drainNode(name: $name) {
       id
-      state
     }
   }
 `);
@@ -53,7 +51,6 @@ export const RestoreNodeMutation = graphql(`
   mutation RestoreNode($name: String!, $mode: String!) {
     restoreNodeTo(name: $name, mode: $mode) {
       id
-      state
     }
   }
 `);
@@ -62,7 +59,6 @@ export const SwitchNodeMutation = graphql(`
   mutation SwitchNode($node: String!, $power: String!, $force: String, $open: Boolean) {
     switchNodePower(node: $node, power: $power, force: $force, open: $open) {
       id
-      state
     }
   }
 `);
@@ -114,7 +110,6 @@ export const CheckNodeMutation = graphql(`
   mutation CheckNode($node: String!) {
     checkNode(node: $node) {
       nodeId
-      probation
     }
   }
 `);
@@ -123,7 +118,6 @@ export const AcceptNodeMutation = graphql(`
   mutation AcceptNode($node: String!) {
     acceptNode(node: $node) {
       nodeId
-      probation
     }
   }
 `);
@@ -132,7 +126,6 @@ export const RetireNodeMutation = graphql(`
   mutation RetireNode($name: String!) {
     retireNode(name: $name) {
       id
-      state
     }
   }
 `);

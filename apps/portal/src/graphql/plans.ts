@@ -7,7 +7,6 @@ graphql(`
     kind
     node
     createdAt
-    expiresAt
     requestedBy
     operation
     operationState
@@ -75,7 +74,6 @@ export const ApplyPlanMutation = graphql(`
   mutation ApplyPlan($id: ID!) {
     applyPlan(id: $id) {
       id
-      state
     }
   }
 `);
@@ -92,7 +90,6 @@ export const MaintainNodesMutation = graphql(`
   mutation MaintainNodes($nodes: [String!]!, $atOnce: Int, $work: String, $drainWithinSeconds: Int, $atLimit: String, $suspend: Boolean, $staysDrained: Boolean) {
     maintainNodes(nodes: $nodes, atOnce: $atOnce, work: $work, drainWithinSeconds: $drainWithinSeconds, atLimit: $atLimit, suspend: $suspend, staysDrained: $staysDrained) {
       id
-      state
     }
   }
 `);

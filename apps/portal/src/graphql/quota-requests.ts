@@ -14,10 +14,7 @@ graphql(`
     }
     reason
     answer
-    requestedBy
     createdAt
-    decidedBy
-    decidedAt
   }
 `);
 
@@ -72,7 +69,6 @@ export const ApproveQuotaRequestMutation = graphql(`
   mutation ApproveQuotaRequest($id: ID!, $granted: QuotaInput, $answer: String) {
     approveQuotaRequest(id: $id, granted: $granted, answer: $answer) {
       id
-      state
     }
   }
 `);
@@ -81,7 +77,6 @@ export const RefuseQuotaRequestMutation = graphql(`
   mutation RefuseQuotaRequest($id: ID!, $reason: String!) {
     refuseQuotaRequest(id: $id, reason: $reason) {
       id
-      state
     }
   }
 `);
@@ -90,7 +85,6 @@ export const WithdrawQuotaRequestMutation = graphql(`
   mutation WithdrawQuotaRequest($id: ID!) {
     withdrawQuotaRequest(id: $id) {
       id
-      state
     }
   }
 `);

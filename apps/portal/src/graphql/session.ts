@@ -32,7 +32,6 @@ export const ViewAsMutation = graphql(`
   mutation ViewAs($tenant: String, $user: String) {
     viewAs(tenant: $tenant, user: $user) {
       id
-      viewUntil
     }
   }
 `);
@@ -55,9 +54,6 @@ export const LoginMutation = graphql(`
   mutation Login($name: String!, $password: String!, $code: String) {
     login(name: $name, password: $password, code: $code) {
       id
-      name
-      role
-      tenant
       csrfToken
     }
   }

@@ -15,8 +15,6 @@ export const SetSettingMutation = graphql(`
   mutation SetSetting($key: String!, $value: String!, $base: String) {
     setSetting(key: $key, value: $value, base: $base) {
       key
-      value
-      isDefault
     }
   }
 `);
@@ -25,8 +23,6 @@ export const UnsetSettingMutation = graphql(`
   mutation UnsetSetting($key: String!) {
     unsetSetting(key: $key) {
       key
-      value
-      isDefault
     }
   }
 `);

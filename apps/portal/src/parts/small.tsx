@@ -39,11 +39,11 @@ export function SmallButton(props: ButtonProps & { onClick: () => void; 'aria-la
 }
 
 /** A row of a `Table` with `isFacts`. */
-export function Fact({ name, value }: { name: string; value: ReactNode }): ReactNode {
+export function Fact({ name, children }: { name: string; children: ReactNode }): ReactNode {
   return (
     <tr>
       <th scope="row">{name}</th>
-      <td>{value}</td>
+      <td>{children}</td>
     </tr>
   );
 }

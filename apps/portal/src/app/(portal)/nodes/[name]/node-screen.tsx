@@ -144,26 +144,22 @@ export function NodeScreen({ name }: { name: string }) {
             <Awaited error={powered.error} onRetry={powered.refresh} height={80} />
           ) : (
             <Table isFacts>
-              <Fact
-                name={t('state')}
-                value={
-                  <Group gap="xs">
-                    <StateBadge state={power.state} />
-                    <Text size="sm">{translate(power.reasonText ?? power.reason)}</Text>
-                  </Group>
-                }
-              />
-              <Fact
-                name={t('draw')}
-                value={t('drawWords', {
+              <Fact name={t('state')}>
+                <Group gap="xs">
+                  <StateBadge state={power.state} />
+                  <Text size="sm">{translate(power.reasonText ?? power.reason)}</Text>
+                </Group>
+              </Fact>
+              <Fact name={t('draw')}>
+                {t('drawWords', {
                   watts: watts(power.watts),
                   idle: watts(power.idleWatts),
                   full: watts(power.fullWatts),
                   source: t(`sources.${power.source}`),
                 })}
-              />
-              <Fact name={t('driver')} value={power.driver === 'none' ? t('noDriver') : power.driver} />
-              <Fact name={t('automatic')} value={t(power.automatic ? 'automaticYes' : 'automaticNo')} />
+              </Fact>
+              <Fact name={t('driver')}>{power.driver === 'none' ? t('noDriver') : power.driver}</Fact>
+              <Fact name={t('automatic')}>{t(power.automatic ? 'automaticYes' : 'automaticNo')}</Fact>
             </Table>
           )}
         </Section>
@@ -171,92 +167,67 @@ export function NodeScreen({ name }: { name: string }) {
       {rules && (
         <Section title={t('rules')}>
           <Table isFacts>
-            <Fact
-              name={t('place')}
-              value={
-                rules.site || rules.rack ? [rules.site, rules.rack].filter(Boolean).join(' / ') : t('noPlace')
-              }
-            />
-            <Fact
-              name={t('taints')}
-              value={<Tags words={rules.taints} color="orange" none={t('noTaints')} />}
-            />
-            <Fact
-              name={t('traits')}
-              value={<Tags words={[...rules.set, ...rules.found]} color="blue" none={t('noLabels')} />}
-            />
-            <Fact
-              name={t('burnIn')}
-              value={
-                <Stack gap={4} align="flex-start">
-                  <Group gap="xs">
-                    <StateBadge state={rules.probation} />
-                    {rules.checkedAt && <Detail>{moment(rules.checkedAt)}</Detail>}
-                  </Group>
-                  {rules.checks.length > 0 && (
-                    <details>
-                      <summary>{t('checks', { count: rules.checks.length })}</summary>
-                      <List size="sm" mt={4}>
-                        {rules.checks.map((check) => (
-                          <List.Item key={check.name}>
-                            <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} ·{' '}
-                            {translate(check.detailText ?? check.detail)}
-                          </List.Item>
-                        ))}
-                      </List>
-                    </details>
-                  )}
-                </Stack>
-              }
-            />
+            <Fact name={t('place')}>
+              {rules.site || rules.rack ? [rules.site, rules.rack].filter(Boolean).join(' / ') : t('noPlace')}
+            </Fact>
+            <Fact name={t('taints')}>
+              <Tags words={rules.taints} color="orange" none={t('noTaints')} />
+            </Fact>
+            <Fact name={t('traits')}>
+              <Tags words={[...rules.set, ...rules.found]} color="blue" none={t('noLabels')} />
+            </Fact>
+            <Fact name={t('burnIn')}>
+              <Stack gap={4} align="flex-start">
+                <Group gap="xs">
+                  <StateBadge state={rules.probation} />
+                  {rules.checkedAt && <Detail>{moment(rules.checkedAt)}</Detail>}
+                </Group>
+                {rules.checks.length > 0 && (
+                  <details>
+                    <summary>{t('checks', { count: rules.checks.length })}</summary>
+                    <List size="sm" mt={4}>
+                      {rules.checks.map((check) => (
+                        <List.Item key={check.name}>
+                          <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} ·{' '}
+                          {translate(check.detailText ?? check.detail)}
+                        </List.Item>
+                      ))}
+                    </List>
+                  </details>
+                )}
+              </Stack>
+            </Fact>
           </Table>
         </Section>
       )}
       <Section title={t('about')}>
         <Table isFacts>
-          <Fact name={t('agent')} value={node.agentVersion} />
+          <Fact name={t('agent')}>{node.agentVersion}</Fact>
           {node.containerVersions.length > 0 && (
-            <Fact name={t('containerVersions')} value={node.containerVersions.join(', ')} />
+            <Fact name={t('containerVersions')}>{node.containerVersions.join(', ')}</Fact>
           )}
-          <Fact
-            name={t('lastSeen')}
-            value={
-              node.lastSeenAt
-                ? format.dateTime(new Date(node.lastSeenAt), { dateStyle: 'medium', timeStyle: 'medium' })
-                : t('never')
-            }
-          />
+          <Fact name={t('lastSeen')}>{node.lastSeenAt ? moment(node.lastSeenAt) : t('never')}</Fact>
           {detail.kinds?.map(({ kind, isOffered, notes, noteTexts }) => (
-            <Fact
-              key={kind}
-              name={t('drvmsOfKind', { kind })}
-              value={
-                <>
-                  <div>{t(isOffered ? 'offered' : 'notOffered')}</div>
-                  {(noteTexts ?? notes).map(translate).map((note) => (
-                    <Text key={note} size="sm" c="dimmed">
-                      {note}
-                    </Text>
-                  ))}
-                </>
-              }
-            />
+            <Fact key={kind} name={t('drvmsOfKind', { kind })}>
+              <div>{t(isOffered ? 'offered' : 'notOffered')}</div>
+              {(noteTexts ?? notes).map(translate).map((note) => (
+                <Text key={note} size="sm" c="dimmed">
+                  {note}
+                </Text>
+              ))}
+            </Fact>
           ))}
-          <Fact
-            name={t('isolation')}
-            value={
-              <details>
-                <summary>{t('isolationDetails')}</summary>
-                {detail.isolationTexts.map(translate).map((part) => (
-                  <div key={part}>{part}</div>
-                ))}
-              </details>
-            }
-          />
-          <Fact
-            name={t('labels')}
-            value={detail.labels.map(({ key, value }) => `${key}=${value}`).join(', ') || t('noLabels')}
-          />
+          <Fact name={t('isolation')}>
+            <details>
+              <summary>{t('isolationDetails')}</summary>
+              {detail.isolationTexts.map(translate).map((part) => (
+                <div key={part}>{part}</div>
+              ))}
+            </details>
+          </Fact>
+          <Fact name={t('labels')}>
+            {detail.labels.map(({ key, value }) => `${key}=${value}`).join(', ') || t('noLabels')}
+          </Fact>
         </Table>
       </Section>
       {detail.interfaces.length > 0 && (

@@ -85,28 +85,18 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
           <Awaited error={granted.error} onRetry={granted.refresh} height={60} />
         ) : (
           <Table isFacts>
-            <Fact
-              name={tNetwork('outbound')}
-              value={
-                <>
-                  {network.outbound.join(', ') || '–'}
-                  {network.tenantOutbound.length > 0 && (
-                    <Note>{tNetwork('ofDepartment', { ranges: network.tenantOutbound.join(', ') })}</Note>
-                  )}
-                </>
-              }
-            />
-            <Fact
-              name={tNetwork('ports')}
-              value={
-                <>
-                  {portsOf(network).join(', ') || '–'}
-                  {network.closedOn.length > 0 && (
-                    <Note>{tNetwork('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
-                  )}
-                </>
-              }
-            />
+            <Fact name={tNetwork('outbound')}>
+              {network.outbound.join(', ') || '–'}
+              {network.tenantOutbound.length > 0 && (
+                <Note>{tNetwork('ofDepartment', { ranges: network.tenantOutbound.join(', ') })}</Note>
+              )}
+            </Fact>
+            <Fact name={tNetwork('ports')}>
+              {portsOf(network).join(', ') || '–'}
+              {network.closedOn.length > 0 && (
+                <Note>{tNetwork('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
+              )}
+            </Fact>
           </Table>
         )}
       </Section>
@@ -114,9 +104,9 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
       {limits && (
         <Section title={t('limits')} aside={isSupra && edit('limits', t('limits'))}>
           <Table isFacts>
-            <Fact name={t('cpuWeight')} value={limits.cpuWeight ?? t('byCpus')} />
-            <Fact name={t('cpus')} value={limits.cpus?.join(', ') ?? t('allCpus')} />
-            <Fact name={t('diskMiBps')} value={limits.diskMiBps ?? t('noLimit')} />
+            <Fact name={t('cpuWeight')}>{limits.cpuWeight ?? t('byCpus')}</Fact>
+            <Fact name={t('cpus')}>{limits.cpus?.join(', ') ?? t('allCpus')}</Fact>
+            <Fact name={t('diskMiBps')}>{limits.diskMiBps ?? t('noLimit')}</Fact>
           </Table>
         </Section>
       )}

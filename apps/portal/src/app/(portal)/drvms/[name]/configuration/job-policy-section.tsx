@@ -66,10 +66,12 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
       ) : (
         <Table isFacts>
           {LIMITS.filter((name) => policy[name]).map((name) => (
-            <Fact key={name} name={t(name)} value={policy[name]} />
+            <Fact key={name} name={t(name)}>
+              {policy[name]}
+            </Fact>
           ))}
-          {policy.gpusOnlyInJobs && <Fact name={t('gpusOnlyInJobs')} value={t('yes')} />}
-          {licenses && <Fact name={t('licenses')} value={licenses} />}
+          {policy.gpusOnlyInJobs && <Fact name={t('gpusOnlyInJobs')}>{t('yes')}</Fact>}
+          {licenses && <Fact name={t('licenses')}>{licenses}</Fact>}
         </Table>
       )}
       {isEditing && (

@@ -40,7 +40,11 @@ export function JobFacts({ job, report }: { job: Job; report: Report }): ReactNo
     <Section title={t('page.request')}>
       <Table isFacts>
         {Object.entries(facts).map(([key, value]) =>
-          value ? <Fact key={key} name={t(key)} value={value} /> : null,
+          value ? (
+            <Fact key={key} name={t(key)}>
+              {value}
+            </Fact>
+          ) : null,
         )}
       </Table>
     </Section>
