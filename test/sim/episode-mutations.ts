@@ -5,8 +5,10 @@ import {
   type Endpoint,
   EPISODE_CORES,
   type EpisodeCores,
+  GateMode,
   type GroupsHandover,
   type LocksHandover,
+  LockTable,
   type MigrationEffect,
   type MigrationEvent,
 } from '@drvs/drvmm-core';
@@ -29,6 +31,15 @@ const mutation = (name: string, cores: Partial<EpisodeCores>): ProtocolMutation 
   events: 1,
   cores,
 });
+
+const lockMutation = (name: string, Table: typeof LockTable): ProtocolMutation =>
+  mutation(name, {
+    LockService: class extends LockService {
+      constructor(...[host, handover]: ConstructorParameters<typeof LockService>) {
+        super(host, handover, Table);
+      }
+    },
+  });
 
 export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
   mutation('a session drops what is sent between two connections', {
@@ -87,6 +98,38 @@ export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
       }
     },
   }),
+  lockMutation(
+    'fencing tokens are given twice',
+    class extends LockTable {
+      protected override tokenAfter(): number {
+        return 1;
+      }
+    },
+  ),
+  lockMutation(
+    'readers are let in beside a writer',
+    class extends LockTable {
+      protected override isAdmitted(...[gate, request]: Parameters<LockTable['isAdmitted']>): boolean {
+        return request.mode === GateMode.Shared || super.isAdmitted(gate, request);
+      }
+    },
+  ),
+  lockMutation(
+    'who comes last is served first',
+    class extends LockTable {
+      protected override nextInLine(queue: readonly unknown[]): number {
+        return queue.length - 1;
+      }
+    },
+  ),
+  lockMutation(
+    'a release ends the hold of another process',
+    class extends LockTable {
+      protected override isHoldOf(): boolean {
+        return true;
+      }
+    },
+  ),
   mutation('a process that has ended keeps its locks', {
     LockService: class extends LockService {
       override detach(endpoint: Endpoint): void {

@@ -5,7 +5,6 @@ import {
   DurableLog,
   type EpisodeCores,
   type FaultKind,
-  GateMode,
   type GroupParts,
   type LogEntry,
   type Member,
@@ -14,14 +13,12 @@ import {
   type RaftMessage,
   type RaftOptions,
   RecordReader,
+  Replica,
+  type ReplicaEffect,
+  type ReplicaEvent,
   type ReplicaId,
   type StorageOperation,
   Swim,
-  SyncMachine,
-  type SyncResult,
-  SyncService,
-  type SyncServiceEffect,
-  type SyncServiceEvent,
 } from '@drvs/drvmm-core';
 import { EPISODE_MUTATIONS } from './episode-mutations.js';
 import { IPC_MUTATIONS } from './ipc-mutations.js';
@@ -54,16 +51,11 @@ const raft = (
   parts: { createRaft: (options: RaftOptions) => new mutant(options) },
   ...circumstances,
 });
-const machine = (name: string, seed: number, mutant: new () => SyncMachine): ProtocolMutation => ({
-  name,
-  seed,
-  parts: { createMachine: () => new mutant() },
-});
 
 export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   raft(
     'a replica votes twice in a term',
-    14,
+    6,
     class extends Raft {
       protected override hasVoteLeft(_votedFor: ReplicaId, _candidate: ReplicaId): boolean {
         return true;
@@ -73,7 +65,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica without room answers each append, and is sent the next at once',
-    20,
+    2,
     class extends Raft {
       protected override isAnswered(_round: number, _answeredRound: number): boolean {
         return false;
@@ -83,7 +75,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica votes for one that lacks entries',
-    2,
+    1,
     class extends Raft {
       protected override isUpToDate(_lastIndex: number, _lastTerm: number): boolean {
         return true;
@@ -101,7 +93,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower does not look at the entry before',
-    9,
+    8,
     class extends Raft {
       protected override matchesPrevious(index: number, _term: number): boolean {
         return this.termAt(index) !== undefined;
@@ -129,7 +121,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower takes all that it has for committed',
-    9,
+    7,
     class extends Raft {
       protected override followerCommit(leaderCommit: number, _lastVerified: number): number {
         return Math.min(leaderCommit, this.lastIndex);
@@ -138,7 +130,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a vote is given before it is durable',
-    37,
+    20,
     class extends Raft {
       protected override waitsForStorage(message: RaftMessage): boolean {
         return message.kind !== 'voteReply';
@@ -206,7 +198,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'records on disk are believed whatever their checksum',
-    seed: 9,
+    seed: 46,
     parts: {
       createReader: () =>
         new (class extends RecordReader {
@@ -221,9 +213,9 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
     name: 'frames are believed whatever their checksum',
     seed: 1,
     parts: {
-      createService: (options) =>
-        new (class extends SyncService {
-          override step(event: SyncServiceEvent, nowMs: number): SyncServiceEffect[] {
+      createReplica: (options) =>
+        new (class extends Replica {
+          override step(event: ReplicaEvent, nowMs: number): ReplicaEffect[] {
             return super.step(
               event.kind === 'frame' ? { ...event, frame: resealed(event.frame) } : event,
               nowMs,
@@ -233,73 +225,32 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
     },
     faults: ['corruption', 'crash'],
   },
-  machine(
-    'an operation that is repeated is done again',
-    1,
-    class extends SyncMachine {
-      protected override resultOf(): SyncResult | undefined {
-        return undefined;
-      }
-    },
-  ),
-  machine(
-    'fencing tokens are given twice',
-    1,
-    class extends SyncMachine {
-      protected override tokenAfter(): number {
-        return 1;
-      }
-    },
-  ),
-  machine(
-    'readers are let in beside a writer',
-    1,
-    class extends SyncMachine {
-      protected override isAdmitted(
-        ...[holders, request, capacity]: Parameters<SyncMachine['isAdmitted']>
-      ): boolean {
-        return request.mode === GateMode.Shared || super.isAdmitted(holders, request, capacity);
-      }
-    },
-  ),
-  machine(
-    'who comes last is served first',
-    1,
-    class extends SyncMachine {
-      protected override nextInLine(queue: readonly unknown[]): number {
-        return queue.length - 1;
-      }
-    },
-  ),
-  machine(
-    'anyone may release a lock',
-    3,
-    class extends SyncMachine {
-      protected override isHold(): boolean {
-        return true;
-      }
-    },
-  ),
-  machine(
-    'locks of a dead session stay held',
-    1,
-    class extends SyncMachine {
-      protected override leavesBehind(): boolean {
-        return true;
-      }
-    },
-  ),
   {
-    name: 'leases are measured by the clock of whoever leads',
-    seed: 4,
+    name: 'a replica responds with the result of the command before',
+    seed: 1,
     parts: {
-      createService: (options) =>
-        new (class extends SyncService {
-          protected override stampMs(_groupMs: number, _ownMs: number, nowMs: number): number {
-            return Math.floor(nowMs);
-          }
-        })(options),
+      createReplica: (options) => {
+        const { machine } = options;
+        const apply = machine.apply.bind(machine);
+        const results: Uint8Array[] = [];
+        machine.apply = (command, index) => {
+          results.push(apply(command, index));
+          return results.at(-2) ?? results[0]!;
+        };
+        return new Replica(options);
+      },
     },
+  },
+  {
+    name: 'a replica does not restore its state from a snapshot',
+    seed: 1,
+    parts: {
+      createReplica: (options) => {
+        options.machine.restore = () => {};
+        return new Replica(options);
+      },
+    },
+    faults: ['crash'],
   },
   {
     name: 'a member does not contradict its death',
@@ -325,7 +276,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'a member raises the incarnation of another',
-    seed: 6,
+    seed: 2,
     createSwim: (options) =>
       new (class extends Swim {
         override step(...[event, nowMs]: Parameters<Swim['step']>): ReturnType<Swim['step']> {

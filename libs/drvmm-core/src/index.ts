@@ -5,6 +5,7 @@ export type { LogEntry, ReplicaId } from './consensus/log-entry.js';
 export { RecordReader } from './consensus/log-record.js';
 export { Raft, type RaftOptions } from './consensus/raft.js';
 export type { RaftMessage } from './consensus/raft-message.js';
+export { Replica, type ReplicaEffect, type ReplicaEvent } from './consensus/replica.js';
 export { GroupEventKind } from './coordination/group-log.js';
 export {
   GROUP_WINDOW_BYTES,
@@ -22,6 +23,7 @@ export {
   MAX_HOLDS,
   MAX_HOLDS_PER_PROCESS,
 } from './coordination/lock-service.js';
+export { GateMode, LockTable } from './coordination/lock-table.js';
 export type { BlockDevice } from './devices/block-device.js';
 export { DeviceBackEnd } from './devices/device-back-end.js';
 export {
@@ -84,10 +86,7 @@ export {
   type ProtocolSimulationReport,
   simulateProtocols,
 } from './simulation/protocol-simulation.js';
-export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './simulation/sync-service.js';
 export { World } from './simulation/world.js';
-export { SyncMachine } from './sync/sync-machine.js';
-export { GateMode, type SyncResult } from './sync/sync-operation.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';
 export { createTransport } from './transport/tls-transport.js';
 export { TokenBucket } from './transport/token-bucket.js';

@@ -388,7 +388,7 @@ test.each<[string, Endpoint, Fault['target'], Outcome]>([
 
 test('a process that has nothing to do with damaged locks goes on', async () => {
   const { pid } = await call<{ pid: number }>('process.start', { program: '/bin/sleep', args: ['999'] });
-  const target = (ds: Server): Target => [(ds as DsServer).coordination.locks, 'machine'];
+  const target = (ds: Server): Target => [(ds as DsServer).coordination.locks, 'table'];
   await suffer({ server: DS, kind: 'corrupt state', choose: 1, after: 0, target });
   await call('process.kill', { pid, signal: 'TERM' });
   expect(await call('process.wait', { pid })).toMatchObject({ signal: 'SIGTERM' });

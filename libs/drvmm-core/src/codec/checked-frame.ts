@@ -13,7 +13,6 @@ export const CHECKED_HEADER_BYTES = 8;
 export enum FrameProtocol {
   Membership = 1,
   Consensus = 2,
-  Synchronization = 3,
 }
 
 /** For the body of a frame, which checksumFrame makes whole where it is: one allocation, no copy. */

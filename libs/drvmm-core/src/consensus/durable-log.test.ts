@@ -9,7 +9,7 @@ import { DurableLog, recoverLog } from './durable-log.js';
 import { FileStorage } from './file-storage.js';
 import { EntryKind, type LogEntry } from './log-entry.js';
 import { LogCorrupt } from './log-record.js';
-import { DEFAULT_RAFT_TIMING, type PersistBatch } from './raft.js';
+import { DEFAULT_RAFT_TIMING, type PersistBatch, RaftRole } from './raft.js';
 import { Replica, type ReplicaEffect, type ReplicaEvent, type StateMachine } from './replica.js';
 
 const GROUP = 7;
@@ -289,7 +289,10 @@ describe('replicas on real folders', () => {
       }
     };
     const leaderOf = (replicas: RealReplica[]) =>
-      replicas.find((one) => one.replica.current!.raft.isCaughtUpLeader);
+      replicas.find(
+        ({ replica: { current } }) =>
+          current!.raft.role === RaftRole.Leader && current!.appliedIndex === current!.raft.lastIndex,
+      );
 
     const first = await open();
     await until(() => leaderOf(first) !== undefined, tick(first));

@@ -294,10 +294,6 @@ export class Raft {
     return this.#log.termAt(index);
   }
 
-  get isCaughtUpLeader(): boolean {
-    return this.#role === RaftRole.Leader && this.#applied >= this.#termStart;
-  }
-
   /** When the next tick is due. */
   get nextDeadlineMs(): number {
     if (this.#role !== RaftRole.Leader) return this.#applyDeadlineMs ?? this.#electionDeadlineMs;
@@ -595,7 +591,7 @@ export class Raft {
       case 'snapshotReply': {
         const progress = this.#progress.get(from);
         if (this.#role !== RaftRole.Leader || message.term !== this.#term || progress === undefined) return;
-        this.#noteRound(from, progress, message.round);
+        this.#noteRound(progress, message.round);
         if (message.kind === 'appended') this.#receiveAppended(from, progress, message.match);
         else if (message.kind === 'rejected') this.#receiveRejected(progress, message);
         else this.#receiveSnapshotReply(progress, message.index, message.offset);
@@ -1058,7 +1054,7 @@ export class Raft {
     this.#advanceQuorumRound();
   }
 
-  #noteRound(_from: ReplicaId, progress: Progress, round: number): void {
+  #noteRound(progress: Progress, round: number): void {
     if (round <= progress.round || round > this.#round) return;
     progress.round = round;
     this.#advanceQuorumRound();

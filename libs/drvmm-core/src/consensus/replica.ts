@@ -11,7 +11,6 @@ import {
   type RefusalReason,
 } from './raft.js';
 import { decodeRaftFrame, encodeRaftFrame } from './raft-message.js';
-import { SlidingMap } from './sliding-map.js';
 
 /** What a group agrees on. Deterministic: the same commands give the same state and the same results. */
 export interface StateMachine {
@@ -71,7 +70,7 @@ export class Replica {
   #effects: ReplicaEffect[] = [];
   #nowMs: number;
   /** Index -> the proposal that got it. */
-  readonly #proposals = new SlidingMap<{ id: number; term: number }>();
+  readonly #proposals = new Map<number, { id: number; term: number }>();
   #bytesSinceSnapshot = 0;
   #appliedIndex: number;
   damagedFrames = 0;

@@ -1,7 +1,7 @@
 import { GroupEventKind, type MemberEvent } from '../coordination/group-log.js';
 import type { GroupCall } from '../coordination/group-service.js';
 import type { LockCall } from '../coordination/lock-service.js';
-import { GateMode } from '../sync/sync-operation.js';
+import { GateMode } from '../coordination/lock-table.js';
 
 interface Grant {
   readonly mode: GateMode;

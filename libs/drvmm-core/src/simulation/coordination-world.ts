@@ -1,8 +1,8 @@
 import { GroupEventKind, type MemberEvent } from '../coordination/group-log.js';
 import { type GroupCall, type GroupService, GroupsHandover } from '../coordination/group-service.js';
 import { type LockCall, type LockService, LocksHandover } from '../coordination/lock-service.js';
+import { GateMode } from '../coordination/lock-table.js';
 import type { Endpoint } from '../ipc/endpoint.js';
-import { GateMode } from '../sync/sync-operation.js';
 import { GroupAudit, LockAudit, stateOf } from './coordination-audit.js';
 import { EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
 import type { FaultKind } from './faults.js';

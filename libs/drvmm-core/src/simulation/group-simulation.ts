@@ -8,15 +8,15 @@ import { type ReplicaId } from '../consensus/log-entry.js';
 import { LogCorrupt, RecordReader } from '../consensus/log-record.js';
 import {
   type ConfigurationChange,
+  DEFAULT_RAFT_TIMING,
   Raft,
   type RaftOptions,
   RaftRole,
   type RaftTiming,
 } from '../consensus/raft.js';
-import { SyncMachine } from '../sync/sync-machine.js';
+import { Replica, type ReplicaEffect, type ReplicaEvent, type ReplicaOptions } from '../consensus/replica.js';
 import { ConsensusAudit } from './consensus-audit.js';
-import { SyncService, type SyncServiceEvent, type SyncServiceOptions } from './sync-service.js';
-import { SyncWorkload } from './sync-workload.js';
+import { CounterMachine, CounterWorkload } from './counter-workload.js';
 import { VirtualDisk } from './virtual-disk.js';
 import { Alarm, type SimulatedNode, type World } from './world.js';
 
@@ -25,47 +25,39 @@ export interface GroupParts {
   createRaft(options: RaftOptions): Raft;
   createLog(group: number, recovered: RecoveredLog): DurableLog;
   createReader(): RecordReader;
-  createMachine(): SyncMachine;
-  createService(options: SyncServiceOptions): SyncService;
+  createReplica(options: ReplicaOptions): Replica;
 }
 
 export const PRODUCTION_PARTS: GroupParts = {
   createRaft: (options) => new Raft(options),
   createLog: (group, recovered) => new DurableLog(group, recovered),
   createReader: () => new RecordReader(),
-  createMachine: () => new SyncMachine(),
-  createService: (options) => new SyncService(options),
+  createReplica: (options) => new Replica(options),
 };
 
-const SIMULATED_RAFT_TIMING: RaftTiming = {
-  heartbeatMs: 40,
-  electionTimeoutMinMs: 200,
-  electionTimeoutMaxMs: 400,
-};
-/** By how much any clock may be fast or slow, as a fraction of 1. */
-export const CLOCK_DRIFT_MAX = 0.05;
 /**
  * One for each group. With the first all lose patience at nearly the same time, so that candidates meet; with the last a
  * leader that is cut off believes in itself for long after there is another.
  */
-const MAX_ELECTION_TIMEOUTS_MS = [202, SIMULATED_RAFT_TIMING.electionTimeoutMaxMs, 1_000];
-const CLIENT_LEASE_MS = 1_500;
-/** They retry elsewhere soon, and so find a new leader before the old one steps down. */
-const CLIENT_RETRY_MS = 30;
+const MAX_ELECTION_TIMEOUTS_MS = [202, DEFAULT_RAFT_TIMING.electionTimeoutMaxMs, 1_000];
+/** Between a leader's proposals, one for each group. In a busy group crashes meet writes; in a quiet one a follower stays behind without a snapshot. */
+const MAX_LEADER_PAUSES_MS = [4, 12, 30];
+const MAX_FOLLOWER_PAUSE_MS = 90;
 /** Small, so that snapshots are made and installed often. */
 const COMPACT_AFTER_BYTES = 8_000;
 const TRAILING_ENTRIES = 8;
 const APPEND_BYTES = 200;
 const ROOM_RETRY_MS = 60;
 
-/** One synchronization group on some of the nodes: replicas with their disks, clients, and those who watch. */
+/** One consensus group on some of the nodes: replicas with their disks, their workload, and the audit. */
 export class GroupSimulation {
   readonly #hosts: ReplicaHost[];
   readonly audit: ConsensusAudit;
-  readonly workload: SyncWorkload;
+  readonly workload: CounterWorkload;
   readonly timing: RaftTiming;
   /** 0 where candidates are to meet, since those that skip terms seldom compete for one. */
   readonly coldStartTerms: number | undefined;
+  readonly maxPauseMs: number;
   /** Called once, right after the next election. */
   onElection: (() => void) | null = null;
 
@@ -77,25 +69,12 @@ export class GroupSimulation {
   ) {
     this.audit = new ConsensusAudit(world, group);
     const electionTimeoutMaxMs = world.random.pick(MAX_ELECTION_TIMEOUTS_MS);
-    this.timing = { ...SIMULATED_RAFT_TIMING, electionTimeoutMaxMs };
+    this.timing = { ...DEFAULT_RAFT_TIMING, electionTimeoutMaxMs };
     this.coldStartTerms = electionTimeoutMaxMs === MAX_ELECTION_TIMEOUTS_MS[0] ? 0 : undefined;
+    this.maxPauseMs = world.random.pick(MAX_LEADER_PAUSES_MS);
     const founders = nodes.slice(0, world.random.pick([3, 3, nodes.length])).map(replicaOn);
-    this.#hosts = nodes.map((node) => new ReplicaHost(this, node, founders));
-    this.workload = new SyncWorkload(
-      world,
-      group,
-      nodes,
-      {
-        replicas: nodes.map(replicaOn),
-        leaseMs: CLIENT_LEASE_MS,
-        clockDriftMax: CLOCK_DRIFT_MAX,
-        retryMs: CLIENT_RETRY_MS,
-      },
-      (from, to, frame) => {
-        const host = this.hostOf(to);
-        world.send(from, host.node, frame, (bytes) => host.step({ kind: 'client', frame: bytes }));
-      },
-    );
+    this.#hosts = nodes.map((node, position) => new ReplicaHost(this, node, position, founders));
+    this.workload = new CounterWorkload(world, group, nodes.length);
     for (const host of this.#hosts) host.start();
   }
 
@@ -110,9 +89,9 @@ export class GroupSimulation {
   get leader(): ReplicaHost | undefined {
     let leader: ReplicaHost | undefined;
     for (const host of this.#hosts) {
-      const raft = host.service?.replica.raft;
+      const raft = host.replica?.raft;
       if (!host.node.isUp || raft?.role !== RaftRole.Leader) continue;
-      if (leader === undefined || raft.term > leader.service!.replica.raft.term) leader = host;
+      if (leader === undefined || raft.term > leader.replica!.raft.term) leader = host;
     }
     return leader;
   }
@@ -129,7 +108,7 @@ export class GroupSimulation {
   #changeMembers(leader: ReplicaHost): void {
     const { random } = this.world;
     const id = replicaOn(random.pick(this.#hosts).node);
-    const { voters, learners } = leader.service!.replica.raft.configuration;
+    const { voters, learners } = leader.replica!.raft.configuration;
     let change: ConfigurationChange = { kind: 'addLearner', id };
     if (learners.includes(id)) change = { kind: random.isLucky(0.8) ? 'promote' : 'remove', id };
     else if (voters.includes(id)) {
@@ -150,13 +129,12 @@ export class GroupSimulation {
   unhealed(): string | null {
     const { leader } = this;
     if (leader === undefined) return 'it has no leader';
-    const { raft } = leader.service!.replica;
+    const { raft } = leader.replica!;
     for (const id of [...raft.configuration.voters, ...raft.configuration.learners]) {
-      const applied = this.hostOf(id).service?.replica.appliedIndex ?? 0;
+      const applied = this.hostOf(id).replica?.appliedIndex ?? 0;
       if (applied + 50 < raft.commit) return `replica ${id} has applied ${applied} of ${raft.commit}`;
     }
-    if (this.workload.clients.some(({ isIdle }) => !isIdle)) return 'a client waits for an answer';
-    return null;
+    return this.workload.isIdle ? null : 'a call waits for its response';
   }
 }
 
@@ -165,7 +143,7 @@ export const replicaOn = (node: SimulatedNode): ReplicaId => node.index + 1;
 /** A replica on a node with its disk. */
 export class ReplicaHost {
   readonly disk: VirtualDisk;
-  service: SyncService | null = null;
+  replica: Replica | null = null;
   #alarm: Alarm | null = null;
   #lastId = 0;
   /** Called once, in the middle of the next operation of this kind. */
@@ -175,6 +153,8 @@ export class ReplicaHost {
   constructor(
     readonly simulation: GroupSimulation,
     readonly node: SimulatedNode,
+    /** Among the group's replicas. */
+    readonly position: number,
     readonly founders: readonly ReplicaId[],
   ) {
     this.disk = new VirtualDisk(simulation.world.random);
@@ -200,11 +180,11 @@ export class ReplicaHost {
     audit.recovered(id, recovered.state);
     for (const operation of recovered.repairs) disk.perform(operation);
     let raft!: Raft;
-    const service = parts.createService({
+    const replica = parts.createReplica({
       id,
       group,
       recovered,
-      machine: parts.createMachine(),
+      machine: new CounterMachine(),
       timing: this.simulation.timing,
       random: world.random.next,
       nowMs: world.localMs(node),
@@ -217,36 +197,50 @@ export class ReplicaHost {
       },
       createLog: (ofGroup, from) => parts.createLog(ofGroup, from),
       observe: (effect) => {
-        audit.observe(raft, effect, service.replica.appliedIndex);
+        audit.observe(raft, effect, replica.appliedIndex);
         if (effect.kind === 'role' && effect.role === RaftRole.Leader) this.simulation.elected();
       },
     });
-    this.service = service;
+    this.replica = replica;
     this.#alarm = new Alarm(
       world,
       node,
-      () => service.nextDeadlineMs,
+      () => replica.nextDeadlineMs,
       () => this.step({ kind: 'tick' }),
     );
-    this.#carryOut(service.start());
+    this.#carryOut(replica.start());
     this.#alarm.set();
+    this.#proposeLater();
+  }
+
+  /** Whether it leads or not: the others must refuse. */
+  #proposeLater(): void {
+    const { world, workload, maxPauseMs } = this.simulation;
+    const isLeader = this.replica!.raft.role === RaftRole.Leader;
+    world.afterOn(this.node, world.random.between(0, isLeader ? maxPauseMs : MAX_FOLLOWER_PAUSE_MS), () => {
+      const id = this.nextId();
+      const command = workload.begin(this.position, id);
+      if (command !== null) this.step({ kind: 'propose', id, command });
+      this.#proposeLater();
+    });
   }
 
   /** isPowerCut: what was not synced is at the mercy of the disk; else the host's memory still has it. */
   crash(isPowerCut: boolean): void {
-    this.service = null;
+    this.simulation.workload.abandon(this.position);
+    this.replica = null;
     this.#alarm = null;
     if (isPowerCut) this.disk.powerCut();
   }
 
-  step(event: SyncServiceEvent): void {
-    const { service } = this;
-    if (service === null || !this.node.isUp) return;
-    this.#carryOut(service.step(event, this.simulation.world.localMs(this.node)));
+  step(event: ReplicaEvent): void {
+    const { replica } = this;
+    if (replica === null || !this.node.isUp) return;
+    this.#carryOut(replica.step(event, this.simulation.world.localMs(this.node)));
     this.#alarm?.set();
   }
 
-  #carryOut(effects: ReturnType<SyncService['step']>): void {
+  #carryOut(effects: readonly ReplicaEffect[]): void {
     const { world, workload } = this.simulation;
     for (const effect of effects) {
       switch (effect.kind) {
@@ -255,17 +249,12 @@ export class ReplicaHost {
           world.send(this.node, target.node, effect.frame, (frame) => target.step({ kind: 'frame', frame }));
           break;
         }
-        case 'reply': {
-          const client = workload.clients[effect.client - 1];
-          if (client !== undefined)
-            world.send(this.node, client.node, effect.frame, (frame) => client.receive(frame));
-          break;
-        }
         case 'storage':
           this.#perform(effect.operations, 0);
           break;
         case 'answer':
         case 'refuse':
+          workload.end(this.position, effect);
           break;
       }
     }

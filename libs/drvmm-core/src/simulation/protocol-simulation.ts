@@ -4,7 +4,7 @@ import { deviceEpisode } from './device-world.js';
 import { diskEpisode } from './disk-world.js';
 import { type AsyncEpisode, EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
 import { type FaultKind, networkUnder } from './faults.js';
-import { CLOCK_DRIFT_MAX, type GroupParts, GroupSimulation, PRODUCTION_PARTS } from './group-simulation.js';
+import { type GroupParts, GroupSimulation, PRODUCTION_PARTS } from './group-simulation.js';
 import { type CreateKernel, IpcWorld } from './ipc-world.js';
 import { linkEpisode } from './link-world.js';
 import { type CreateSwim, MembershipSimulation } from './membership-simulation.js';
@@ -14,7 +14,7 @@ import { CALM, World } from './world.js';
 
 /**
  * The protocols of the DRVMM, the very code that runs on nodes, under faults in virtual time: membership over all
- * nodes, and synchronization groups by consensus on five nodes each, with clients that use them. Faults come and go
+ * nodes, and consensus groups of five nodes each, which are given commands. Faults come and go
  * until the events are used up; then they end, and all must heal. The other protocols follow in episodes.
  */
 export interface ProtocolSimulationOptions {
@@ -49,6 +49,8 @@ export interface ProtocolSimulationReport {
 
 export const NODES_PER_GROUP = 5;
 export const MAX_SIMULATED_NODES = 1_000;
+/** By how much any clock may be fast or slow, as a fraction of 1. */
+const CLOCK_DRIFT_MAX = 0.05;
 const FAULT_EVERY_MS = 300;
 /** Quick to suspect, so that members are wrongly taken for dead and come back. */
 const SWIM_TIMING: SwimTiming = { ...DEFAULT_SWIM_TIMING, probeIntervalMs: 300, probeTimeoutMs: 100 };
@@ -65,16 +67,17 @@ const EPISODES: readonly { name: string; play: Episode | AsyncEpisode; times: nu
   { name: 'sensing', play: sensingEpisode, times: 1 },
   { name: 'coordination', play: coordinationEpisode, times: 1 },
 ];
-/** The counters of process groups, which `drvs sim protocols --json` reports without their episode's name. */
+/** Counters of the coordination episode that `drvs sim protocols --json` also reports without the episode's name. */
 const UNPREFIXED_COUNTERS: ReadonlySet<string> = new Set([
+  'grants',
   'views',
   'deliveries',
   'statesTaken',
   'membersLeft',
 ]);
-/** Clocks jump in every third group; the others are held to their leases. */
+/** Clocks jump in every third group. */
 const JUMPY_GROUP_EVERY = 3;
-const JUDGE_EVERY_EVENTS = 200_000;
+const PROGRESS_EVERY_EVENTS = 200_000;
 
 export function simulateProtocols(options: ProtocolSimulationOptions): Promise<ProtocolSimulationReport> {
   return new ProtocolSimulation(options).run();
@@ -111,11 +114,10 @@ class ProtocolSimulation {
     this.#scheduleFault();
     for (const group of this.#groups) {
       if (!this.#has('jump') || (this.#options.seed + group.group) % JUMPY_GROUP_EVERY !== 0) continue;
-      group.workload.trustsClocks = false;
       this.#scheduleJump(group);
     }
     while (world.events < events && world.violations.length === 0 && world.advance()) {
-      if (world.events % JUDGE_EVERY_EVENTS === 0) onProgress?.(world.events / events);
+      if (world.events % PROGRESS_EVERY_EVENTS === 0) onProgress?.(world.events / events);
     }
     if (world.violations.length === 0) this.#heal();
     for (const { workload } of this.#groups) workload.judge();
@@ -158,8 +160,10 @@ class ProtocolSimulation {
         const seed = world.random.u32();
         try {
           const counts = await play(seed, this.#options.faults, cores);
-          for (const [what, count] of Object.entries(counts))
-            world.count(UNPREFIXED_COUNTERS.has(what) ? what : `${name}.${what}`, count);
+          for (const [what, count] of Object.entries(counts)) {
+            world.count(`${name}.${what}`, count);
+            if (UNPREFIXED_COUNTERS.has(what)) world.count(what, count);
+          }
         } catch (error) {
           world.violation(`${name}, episode ${seed}: ${(error as Error).message}`);
         }
@@ -283,9 +287,6 @@ class ProtocolSimulation {
       node.life++;
       for (const host of hosts) host.start();
       member?.start();
-      for (const { workload } of this.#groups) {
-        for (const client of workload.clients) if (client.node === node) client.resume();
-      }
     });
   }
 
@@ -294,7 +295,7 @@ class ProtocolSimulation {
     const { random } = world;
     const { leader } = group;
     const inside = group.hosts.map(({ node }) => node.index).filter(() => random.isLucky(0.4));
-    // A leader with few or none is what leases and reads are tried by.
+    // A leader that is left with few followers or none must not commit.
     if (leader !== undefined && random.isLucky(0.6)) {
       inside.splice(random.below(2));
       if (!inside.includes(leader.node.index)) inside.push(leader.node.index);

@@ -414,6 +414,15 @@ test('holders, queues, tokens and events survive in the handover of release 0.1.
   expect([receive(), receive(), textFor(A), receive()]).toEqual([4, 2, 'hi', EAGAIN]);
 });
 
+test('the handover of locks has the bytes with which release 0.5.0 continues', () => {
+  const text = readFileSync(new URL('handover.golden.json', import.meta.url), 'utf8');
+  const { locks } = new World(DsHandover.parse(JSON.parse(text))).ds.control.handover();
+  expect(locks!.clients).toEqual(JSON.parse(text).locks.clients);
+  expect(locks!.machine).toBe(
+    'AQAAAAAAAAAAQEtMAAAAAAADAAAAZQAAAAAAAACA7jYAgO42AAAAAAAAAAAAAAAAAAAAAAABAAAAAQAAAAAAAAABAAAAAAAAAAAAAAAAAQAAAAEAbGYAAAAAAAAAgO42AIDuNgAAAAAAAAAAAAAAAAAAAAAAAQAAAAEAAAAAAAAAAQAAAAAAAAAAAAAAAAEAAAABAGxnAAAAAAAAAIDuNgCA7jYAAAAAAAAAAAAAAAAAAAAAAAEAAAABAAAAAAAAAAEAAAAAAAAAAAAAAAABAAAAAQBsAQAAAAEAbAAAAAABAAAAQEtMAAAAAABlAAAAAAAAAAAAAAAAAAAAAQEAAAADAAAAYW5hAgAAAGYAAAAAAAAAAQAAAAAAAAABAQAAAAAAAABnAAAAAAAAAAEAAAAAAAAAAQEAAAAAAAAAAAAAAAAAAAAAAAAA',
+  );
+});
+
 test('any calls, signals and deaths get the same replies when DS moves after each, and leave nothing behind', async () => {
   const DEATH = -1;
   const types = Object.values(calls).filter(
