@@ -62,7 +62,7 @@ function cut(
     const total = ledger.sliceFloor[slice * CLASS_COUNT + c];
     const room = targets.map((node) => roomOf(node)[c]);
     if (total < min[c] * targets.length || total > room.reduce((a, b) => a + b, 0)) return null;
-    for (const [place, amount] of splitEvenly(total, room, min[c], 1).entries())
+    for (const [place, amount] of splitEvenly(total, room, min[c]).entries())
       parts[place].amounts[c] = amount;
   }
   const { processes } = ledger.snapshot;

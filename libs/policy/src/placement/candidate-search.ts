@@ -1,15 +1,15 @@
 import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { randomFrom } from '../plan/seed.js';
-import { matchDevices } from './device-match.js';
+import { matchDevices, suits } from './device-match.js';
 import { giveCpuToGuest } from './lender-cpu.js';
 import { compareNames } from './node-choice.js';
 import {
-  MAX_SLICES,
   MIN_SLICE,
   type NodeSnapshot,
   type PlacementRequest,
   type PlannedSlice,
 } from './placement-request.js';
+import { hasMoreSets, setsOf, sizeRange } from './set-sizes.js';
 import { ceilingOf, isPackedClass, splitStepped } from './split.js';
 
 /**
@@ -64,8 +64,6 @@ const EXTRA_ROUNDS = 2;
 /** Sizes tried where the request names no number of nodes, and what is tried either side where these give nothing. */
 const SIZES_TRIED = 3;
 const OTHER_SIZES_TRIED = 16;
-/** As in the choice by taste: `spread` left to itself makes slices of at least this. */
-const SPREAD_SLICE = { cpuMilli: 250, memoryMiB: 256 };
 /** What a node costs more in a round for each earlier candidate that has it, so that candidates differ. */
 const USED_BEFORE_COST = 0.15;
 const NOISE_COST = 0.05;
@@ -102,7 +100,7 @@ export function searchSets(
       found.set(key, { slices, scores: table.scoresOf(members) });
       return true;
     };
-    if (named !== null || table.sets() <= EXHAUSTIVE_SETS) table.each(keep, wanted);
+    if (named !== null || !hasMoreSets(eligible.length, count, EXHAUSTIVE_SETS)) table.each(keep, wanted);
     else {
       const random = randomFrom(seed + count);
       for (let round = 0; round < wanted + EXTRA_ROUNDS; round++) {
@@ -121,42 +119,15 @@ export function searchSets(
 }
 
 /** How many nodes to try, the liked first. */
-function sizes({ nodes, total, policy }: PlacementRequest, eligible: readonly NodeSnapshot[]): number[] {
+function sizes(request: PlacementRequest, eligible: readonly NodeSnapshot[]): number[] {
+  const { nodes } = request;
   if (typeof nodes === 'number') return eligible.length < nodes ? [] : [nodes];
-  const max = Math.min(
-    eligible.length,
-    MAX_SLICES,
-    Math.floor(total.cpuMilli / MIN_SLICE.cpuMilli),
-    Math.floor(total.memoryMiB / MIN_SLICE.memoryMiB),
-  );
-  if (max < 1) return [];
-  const liked =
-    policy === 'pack'
-      ? 1
-      : Math.floor(
-          Math.min(total.cpuMilli / SPREAD_SLICE.cpuMilli, total.memoryMiB / SPREAD_SLICE.memoryMiB),
-        );
-  const first = Math.min(max, Math.max(1, liked, fewest(eligible, total)));
-  const min = fewest(eligible, total);
+  const { min, first, max } = sizeRange(request, eligible);
   const liking = Array.from({ length: SIZES_TRIED }, (_, more) => first + more);
   const smaller = Array.from({ length: OTHER_SIZES_TRIED }, (_, less) => first - 1 - less);
   const larger = Array.from({ length: OTHER_SIZES_TRIED }, (_, more) => first + SIZES_TRIED + more);
   const all = [...liking, ...smaller, ...larger, max];
   return [...new Set(all.filter((count) => count >= min && count <= max))];
-}
-
-/** No set smaller than this can do: in each class even the nodes with the most free would not add up. */
-function fewest(eligible: readonly NodeSnapshot[], total: ResourceAmounts): number {
-  let min = 1;
-  for (const name of RESOURCE_CLASSES) {
-    if (total[name] === 0) continue;
-    const free = Float64Array.from(eligible, (node) => Math.max(0, node.free[name])).sort();
-    let sum = 0;
-    let count = 0;
-    while (count < free.length && sum < total[name]) sum += free[free.length - 1 - count++] as number;
-    min = Math.max(min, count);
-  }
-  return min;
 }
 
 /** The eligible nodes as columns, and one set that is being changed. */
@@ -243,13 +214,9 @@ class NodeTable {
       const step = node.step[by];
       this.#free[base + name] = Math.floor(Math.max(0, node.free[by]) / step) * step;
     }
-    for (const [need, { type, traits }] of devices.entries()) {
-      let matching = 0;
-      for (const device of node.devices ?? []) {
-        if (device.isFree && device.type === type && traits.every((trait) => device.traits.includes(trait)))
-          matching++;
-      }
-      this.#free[base + RESOURCE_CLASSES.length + need] = matching;
+    for (const [place, need] of devices.entries()) {
+      const matching = node.devices?.filter((device) => device.isFree && suits(device, need));
+      this.#free[base + RESOURCE_CLASSES.length + place] = matching?.length ?? 0;
     }
     const capacity = node.capacity ?? node.free;
     const cpuLeft = left(node.free.cpuMilli, total.cpuMilli / this.count, capacity.cpuMilli);
@@ -277,30 +244,13 @@ class NodeTable {
     return max;
   }
 
-  /** How many sets of this size there are; EXHAUSTIVE_SETS + 1 for more than that. */
-  sets(): number {
-    let sets = 1;
-    for (let factor = 0; factor < Math.min(this.count, this.#size - this.count); factor++) {
-      sets = (sets * (this.#size - factor)) / (factor + 1);
-      if (sets > EXHAUSTIVE_SETS) return EXHAUSTIVE_SETS + 1;
-    }
-    return sets;
-  }
-
   /** Every good set, the cheapest first; `keep` says whether it could be used, and the first `wanted` of these are. */
   each(keep: (members: Int32Array) => boolean, wanted: number): void {
     const good: { members: Int32Array; cost: number }[] = [];
-    const places = Int32Array.from({ length: this.count }, (_, place) => place);
-    for (;;) {
+    for (const places of setsOf(this.#size, this.count)) {
       this.#start(places);
       if (this.#shortage() === 0)
         good.push({ members: places.slice(), cost: this.#costOf(places, this.#cost) });
-      let moved = this.count - 1;
-      while (moved >= 0 && places[moved] === this.#size - this.count + moved) moved--;
-      if (moved < 0) break;
-      places[moved] = (places[moved] as number) + 1;
-      for (let later = moved + 1; later < this.count; later++)
-        places[later] = (places[later - 1] as number) + 1;
     }
     good.sort((a, b) => a.cost - b.cost);
     let kept = 0;

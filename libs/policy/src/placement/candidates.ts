@@ -1,5 +1,5 @@
 import { type CandidateSet, searchSets } from './candidate-search.js';
-import { reject } from './eligibility.js';
+import { sortOut } from './eligibility.js';
 import { inSomeGroup } from './node-groups.js';
 import { namedNodes, placeDrvm, requireSound } from './placement.js';
 import type { NodeSnapshot, PlacementRequest, RejectedNode } from './placement-request.js';
@@ -35,13 +35,7 @@ function candidatesIn(
   snapshot: readonly NodeSnapshot[],
   options: { seed: number; wanted: number },
 ): CandidateList {
-  const rejected: RejectedNode[] = [];
-  const eligible: NodeSnapshot[] = [];
-  for (const node of namedNodes(request, snapshot) ?? snapshot) {
-    const rejection = reject(node, request);
-    if (rejection) rejected.push(rejection);
-    else eligible.push(node);
-  }
+  const { eligible, rejected } = sortOut(namedNodes(request, snapshot) ?? snapshot, request);
   const candidates = searchSets(request, eligible, {
     seed: options.seed,
     wanted: Math.min(options.wanted, MAX_CANDIDATES),

@@ -41,6 +41,6 @@ export function matchDevices(
   return given;
 }
 
-function suits(device: DeviceSnapshot, { type, traits }: DeviceNeed): boolean {
+export function suits(device: DeviceSnapshot, { type, traits }: DeviceNeed): boolean {
   return device.type === type && traits.every((trait) => device.traits.includes(trait));
 }

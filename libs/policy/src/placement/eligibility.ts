@@ -24,6 +24,21 @@ export function isEligible(node: NodeSnapshot, request: PlacementRequest): boole
   return reject(node, request) === null;
 }
 
+/** The nodes that may get a slice of this request, and why the others may not. */
+export function sortOut(
+  nodes: readonly NodeSnapshot[],
+  request: PlacementRequest,
+): { eligible: NodeSnapshot[]; rejected: RejectedNode[] } {
+  const eligible: NodeSnapshot[] = [];
+  const rejected: RejectedNode[] = [];
+  for (const node of nodes) {
+    const rejection = reject(node, request);
+    if (rejection) rejected.push(rejection);
+    else eligible.push(node);
+  }
+  return { eligible, rejected };
+}
+
 const because = (node: NodeSnapshot, rule: RejectionRule, reason: string): RejectedNode => ({
   node: node.name,
   rule,

@@ -1,5 +1,6 @@
 import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPolicy } from './placement-request.js';
+import { hasMoreSets, setsOf } from './set-sizes.js';
 
 /** Sets tried one by one at most, where the cluster is small; beyond, local search alone decides. */
 const EXHAUSTIVE_SETS = 20_000;
@@ -142,24 +143,11 @@ function exhaustive(
   count: number,
   total: ResourceAmounts,
 ): NodeSnapshot[] | null {
-  if (combinations(ordered.length, count) > EXHAUSTIVE_SETS) return null;
-  const places = Array.from({ length: count }, (_, place) => place);
-  for (;;) {
-    const set = places.map((place) => ordered[place] as NodeSnapshot);
+  if (hasMoreSets(ordered.length, count, EXHAUSTIVE_SETS)) return null;
+  for (const places of setsOf(ordered.length, count)) {
+    const set: NodeSnapshot[] = [];
+    for (const place of places) set.push(ordered[place]);
     if (coversAll(set, total)) return set;
-    let moved = count - 1;
-    while (moved >= 0 && places[moved] === ordered.length - count + moved) moved--;
-    if (moved < 0) return null;
-    places[moved] = (places[moved] as number) + 1;
-    for (let later = moved + 1; later < count; later++) places[later] = (places[later - 1] as number) + 1;
   }
-}
-
-function combinations(n: number, k: number): number {
-  let sets = 1;
-  for (let factor = 0; factor < Math.min(k, n - k); factor++) {
-    sets = (sets * (n - factor)) / (factor + 1);
-    if (sets > EXHAUSTIVE_SETS) return Number.POSITIVE_INFINITY;
-  }
-  return sets;
+  return null;
 }

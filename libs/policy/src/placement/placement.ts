@@ -1,6 +1,6 @@
 import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { searchSets } from './candidate-search.js';
-import { reject } from './eligibility.js';
+import { sortOut } from './eligibility.js';
 import { giveCpuToGuest } from './lender-cpu.js';
 import { chooseNodes, compareNames, coversAll } from './node-choice.js';
 import { inSomeGroup } from './node-groups.js';
@@ -11,10 +11,10 @@ import {
   type PlacementPlan,
   type PlacementRequest,
   type PlannedSlice,
-  type RejectedNode,
 } from './placement-request.js';
 import { withDiskFor } from './pool-room.js';
 import { refuse } from './refusal.js';
+import { sizeRange } from './set-sizes.js';
 import { ceilingOf, isPackedClass, splitEvenly, splitPacked } from './split.js';
 
 /**
@@ -28,10 +28,6 @@ import { ceilingOf, isPackedClass, splitEvenly, splitPacked } from './split.js';
  * Invariants of a plan: the slices add up to the request exactly; no slice exceeds what its node has free; each slice
  * is at least MIN_SLICE; no node twice; all or nothing.
  */
-/** Left to itself, `spread` makes slices of at least this, so that the DVOS's own part does not eat them up. */
-export const SPREAD_SLICE_CPU_MILLI = 250;
-export const SPREAD_SLICE_MEMORY_MIB = 256;
-
 /**
  * @returns the slices, primary first, and why the other nodes were left out.
  * @throws DrvsError InvalidInput when no cluster could hold it as asked, NotFound for an unknown node's name,
@@ -49,13 +45,7 @@ function placeOn(
   snapshot: readonly NodeSnapshot[],
   candidates: readonly NodeSnapshot[],
 ): PlacementPlan {
-  const rejected: RejectedNode[] = [];
-  const eligible: NodeSnapshot[] = [];
-  for (const node of candidates) {
-    const rejection = reject(node, request);
-    if (rejection) rejected.push(rejection);
-    else eligible.push(node);
-  }
+  const { eligible, rejected } = sortOut(candidates, request);
   const slices = needsSetSearch(request, eligible)
     ? (searchSets(request, eligible, { seed: 0, wanted: 1 })[0]?.slices ?? null)
     : chooseAndSplit(request, eligible);
@@ -156,29 +146,10 @@ function choose(request: PlacementRequest, eligible: readonly NodeSnapshot[]): N
   if (typeof nodes === 'number') {
     return eligible.length < nodes ? null : chooseNodes(eligible, nodes, total, policy);
   }
-  const max = Math.min(
-    eligible.length,
-    MAX_SLICES,
-    Math.floor(total.cpuMilli / MIN_SLICE.cpuMilli),
-    Math.floor(total.memoryMiB / MIN_SLICE.memoryMiB),
-  );
+  const { first, max } = sizeRange(request, eligible);
   if (max < 1) return null;
-  const wanted =
-    policy === 'pack'
-      ? 1
-      : Math.min(
-          max,
-          Math.max(
-            1,
-            Math.min(
-              Math.floor(total.cpuMilli / SPREAD_SLICE_CPU_MILLI),
-              Math.floor(total.memoryMiB / SPREAD_SLICE_MEMORY_MIB),
-            ),
-          ),
-        );
-  const first = Math.max(wanted, fewestNodes(eligible, total));
   let best: NodeSnapshot[] | null = null;
-  for (let count = Math.min(first, max); count <= max; count++) {
+  for (let count = first; count <= max; count++) {
     best = chooseNodes(eligible, count, total, policy);
     if (coversAll(best, total)) return best;
     // Where even the best sets of one size fail, larger ones seldom fail by little: try a few more sizes, then all nodes.
@@ -189,21 +160,6 @@ function choose(request: PlacementRequest, eligible: readonly NodeSnapshot[]): N
 
 const COUNTS_TRIED = 32;
 
-/** No set smaller than this can do: in each class even the nodes with the most free would not add up. */
-function fewestNodes(eligible: readonly NodeSnapshot[], total: ResourceAmounts): number {
-  let fewest = 1;
-  for (const name of RESOURCE_CLASSES) {
-    // Mostly one node is enough; then there is nothing to sort.
-    if (eligible.some((node) => node.free[name] >= total[name])) continue;
-    const free = eligible.map((node) => node.free[name]).sort((a, b) => b - a);
-    let sum = 0;
-    let count = 0;
-    while (count < free.length && sum < total[name]) sum += Math.max(0, free[count++] ?? 0);
-    fewest = Math.max(fewest, count);
-  }
-  return fewest;
-}
-
 function slicesOn(chosen: NodeSnapshot[], request: PlacementRequest): PlannedSlice[] {
   const { total, exclusive } = request;
   const shares = chosen.map(() => ({ cpuMilli: 0, memoryMiB: 0, diskGiB: 0, networkMbps: 0 }));
@@ -213,7 +169,6 @@ function slicesOn(chosen: NodeSnapshot[], request: PlacementRequest): PlannedSli
       total[name],
       chosen.map((node) => Math.max(0, node.free[name])),
       MIN_SLICE[name],
-      1,
     );
     for (const [place, part] of parts.entries()) (shares[place] as ResourceAmounts)[name] = part;
   }

@@ -8,7 +8,7 @@ import {
   type ResourceClass,
 } from '@drvs/contracts';
 import { searchSets } from './candidate-search.js';
-import { matchDevices } from './device-match.js';
+import { matchDevices, suits } from './device-match.js';
 import { reject } from './eligibility.js';
 import { chooseNodes, sumFree } from './node-choice.js';
 import {
@@ -20,6 +20,7 @@ import {
   type RejectedNode,
   type RejectionRule,
 } from './placement-request.js';
+import { slicesIn } from './set-sizes.js';
 
 /** Nodes listed by name at most; the counts by rule cover all. */
 const NODES_LISTED = 50;
@@ -197,15 +198,9 @@ function shortDevices(
   });
 }
 
-function matching({ type, traits }: DeviceNeed, nodes: readonly NodeSnapshot[], isEver: boolean): number {
-  let count = 0;
-  for (const { devices = [] } of nodes) {
-    for (const device of devices) {
-      if ((isEver || device.isFree) && device.type === type && traits.every((t) => device.traits.includes(t)))
-        count++;
-    }
-  }
-  return count;
+function matching(need: DeviceNeed, nodes: readonly NodeSnapshot[], isEver: boolean): number {
+  const devices = nodes.flatMap((node) => node.devices ?? []);
+  return devices.filter((device) => (isEver || device.isFree) && suits(device, need)).length;
 }
 
 /** The failure domains of these nodes, where the request spreads over more than nodes; else null. */
@@ -247,8 +242,7 @@ function nearestFit(
   const max = Math.min(
     eligible.length,
     domainsOf(request, eligible)?.size ?? eligible.length,
-    Math.floor(request.total.cpuMilli / MIN_SLICE.cpuMilli),
-    Math.floor(request.total.memoryMiB / MIN_SLICE.memoryMiB),
+    slicesIn(request.total, MIN_SLICE),
   );
   if (max < 1) return null;
   const wanted = Math.min(wantedNodes(request) ?? tried.length, max);

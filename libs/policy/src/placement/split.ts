@@ -2,29 +2,21 @@ import { RESOURCE_CLASSES, type ResourceAmounts, type ResourceClass } from '@drv
 import type { PlacementRequest } from './placement-request.js';
 
 /**
- * Splits `total` over places that can take at most `free[i]` and must take at least `least`, in multiples of `step`
- * where the bounds allow. The caller has seen to it that `n · least ≤ total ≤ Σ free` and `free[i] ≥ least`.
+ * Splits `total` over places that can take at most `free[i]` and must take at least `least`.
+ * The caller has seen to it that `n · least ≤ total ≤ Σ free` and `free[i] ≥ least`.
  */
 
 /** As equal as the bounds allow (water-filling); the earlier places get what does not divide. */
-export function splitEvenly(total: number, free: readonly number[], min: number, step: number): number[] {
+export function splitEvenly(total: number, free: readonly number[], min: number): number[] {
   const parts = free.map(() => min);
   let left = total - min * free.length;
   // Places that are not full share what is left; each round fills one at least, or ends.
   while (left > 0) {
     const open = openPlaces(parts, free);
     if (open.length === 0) break;
-    const share = Math.floor(left / open.length / step) * step;
-    if (share === 0) {
-      for (const place of open) {
-        const more = Math.min(step, left, (free[place] as number) - (parts[place] as number));
-        parts[place] = (parts[place] as number) + more;
-        left -= more;
-      }
-      continue;
-    }
+    const share = Math.max(1, Math.floor(left / open.length));
     for (const place of open) {
-      const more = Math.min(share, (free[place] as number) - (parts[place] as number));
+      const more = Math.min(share, left, (free[place] as number) - (parts[place] as number));
       parts[place] = (parts[place] as number) + more;
       left -= more;
     }
@@ -33,7 +25,7 @@ export function splitEvenly(total: number, free: readonly number[], min: number,
 }
 
 /** The first place full, then the second, and so on. */
-export function splitPacked(total: number, free: readonly number[], min: number, _step: number): number[] {
+export function splitPacked(total: number, free: readonly number[], min: number): number[] {
   const parts = free.map(() => min);
   let left = total - min * free.length;
   for (const [place, max] of free.entries()) {
