@@ -58,6 +58,7 @@ export * from './ipc/message.js';
 export * from './ipc/owner.js';
 export * from './ipc/privileges.js';
 export { restoredState, type SavedCalls, savedCallsOf } from './ipc/restored-state.js';
+export { statusName } from './ipc/status-name.js';
 export type { MemberUpdate } from './membership/membership-frame.js';
 export { type Member, Swim } from './membership/swim.js';
 export { CompressionChoice } from './migration/compression-choice.js';

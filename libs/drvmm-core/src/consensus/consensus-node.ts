@@ -1,7 +1,13 @@
+import { performance } from 'node:perf_hooks';
+import { DeadlineTimer } from '../transport/deadline-timer.js';
+import type { RecoveredLog, StorageOperation } from './durable-log.js';
+import { FileStorage } from './file-storage.js';
 import type { ReplicaId } from './log-entry.js';
 import type { ConfigurationChange, RaftTiming } from './raft.js';
-import { Replica, type StateMachine } from './replica.js';
-import { ReplicaHost } from './replica-host.js';
+import { Replica, type ReplicaEffect, type ReplicaEvent, type StateMachine } from './replica.js';
+
+/** While the disk is full it is tried again so often. */
+const ROOM_RETRY_MS = 500;
 
 /** By an index, which is never given again: the number of its replica. */
 const replicaOf = (index: number): ReplicaId => index + 1;
@@ -21,68 +27,56 @@ export interface ConsensusNodeOptions {
   readonly index: number;
   /** Indexes of the founding members: the same on all members, and never changed. */
   readonly founders: readonly number[];
+  /** Holds the log, and nothing else. */
   readonly folder: string;
   readonly send: (to: number, frame: Buffer) => void;
+  /** The replica has ended: nobody knows what is on its disk, or one of its assertions has failed. */
   readonly failed: (error: unknown) => void;
 }
 
 /** One member of a durable Raft group that chooses its own voters: a container of a DRVM, or an agent of the cluster. */
 export class ConsensusNode {
-  readonly #index: number;
-  readonly #host: ReplicaHost;
+  readonly #options: ConsensusNodeOptions;
+  readonly #storage: FileStorage;
   readonly #replica: Replica;
-  readonly #asked: Map<number, PromiseWithResolvers<Uint8Array>>;
+  readonly #timer = new DeadlineTimer(
+    () => this.#replica.nextDeadlineMs,
+    () => this.#step({ kind: 'tick' }),
+  );
+  readonly #asked = new Map<number, PromiseWithResolvers<Uint8Array>>();
   #lastId = 0;
+  #isClosed = false;
+  #writing: Promise<void> = Promise.resolve();
 
-  private constructor(
-    index: number,
-    host: ReplicaHost,
-    replica: Replica,
-    asked: Map<number, PromiseWithResolvers<Uint8Array>>,
-  ) {
-    this.#index = index;
-    this.#host = host;
-    this.#replica = replica;
-    this.#asked = asked;
+  private constructor(options: ConsensusNodeOptions, storage: FileStorage, recovered: RecoveredLog) {
+    const { index, group, machine, timing } = options;
+    this.#options = options;
+    this.#storage = storage;
+    this.#replica = new Replica({
+      id: replicaOf(index),
+      group,
+      recovered,
+      machine,
+      timing,
+      random: Math.random,
+      nowMs: performance.now(),
+    });
+    this.#carryOut(this.#replica.start());
+    this.#timer.set();
   }
 
   /** @throws LogCorrupt */
   static async open(options: ConsensusNodeOptions): Promise<ConsensusNode> {
-    const { index, founders, folder, send, failed } = options;
-    const asked = new Map<number, PromiseWithResolvers<Uint8Array>>();
-    let replica: Replica | null = null;
-    const host = await ReplicaHost.open({
-      group: options.group,
-      // A member that joins later starts with none, and learns them from the leader.
-      founders: founders.includes(index) ? founders.map(replicaOf) : [],
-      folder,
-      failed,
-      replica: (recovered, nowMs) => {
-        replica = new Replica({
-          id: replicaOf(index),
-          group: options.group,
-          recovered,
-          machine: options.machine,
-          timing: options.timing,
-          random: Math.random,
-          nowMs,
-        });
-        return replica;
-      },
-      carryOut: (effect) => {
-        if (effect.kind === 'send') send(indexOf(effect.to), effect.frame);
-        else if (effect.kind === 'answer') asked.get(effect.id)?.resolve(effect.result);
-        else asked.get(effect.id)?.reject(new NotLeader(effect.leader === 0 ? null : indexOf(effect.leader)));
-      },
-    });
-    const node = new ConsensusNode(index, host, replica!, asked);
-    host.start();
-    return node;
+    const { index, group, founders, folder } = options;
+    // A member that joins later starts with none, and learns them from the leader.
+    const voters = founders.includes(index) ? founders.map(replicaOf) : [];
+    const { storage, recovered } = await FileStorage.open(folder, group, voters);
+    return new ConsensusNode(options, storage, recovered);
   }
 
   /** Of another replica. The frame belongs to the node from then on. */
   receive(frame: Uint8Array): void {
-    this.#host.step({ kind: 'frame', frame });
+    this.#step({ kind: 'frame', frame });
   }
 
   /** Null: nobody is known to. */
@@ -102,7 +96,7 @@ export class ConsensusNode {
   /** Proposes the command as JSON. @returns the machine's result. @throws NotLeader */
   ask(command: object): Promise<Uint8Array> {
     const bytes = Buffer.from(JSON.stringify(command));
-    return this.#waitFor((id) => this.#host.step({ kind: 'propose', id, command: bytes }));
+    return this.#waitFor((id) => this.#step({ kind: 'propose', id, command: bytes }));
   }
 
   /**
@@ -114,27 +108,28 @@ export class ConsensusNode {
     up: ReadonlySet<number>,
     mayPromote: (index: number) => boolean = () => true,
   ): Promise<void> {
-    if (this.leader !== this.#index) return;
+    if (this.leader !== this.#options.index) return;
     const { voters, learners } = this.#replica.raft.configuration;
     const change = nextChange(
       { voters: voters.map(indexOf), learners: learners.map(indexOf) },
       present,
       up,
-      this.#index,
+      this.#options.index,
     );
     if (change === null) return;
     const { kind, index } = change;
     if (kind === 'promote' && !mayPromote(index)) return;
     const wanted = { kind, id: replicaOf(index) } as ConfigurationChange;
     // Refused while another change is in progress, or a learner is still behind: it is asked for again.
-    await this.#waitFor((id) => this.#host.step({ kind: 'configure', id, change: wanted })).catch(
-      () => undefined,
-    );
+    await this.#waitFor((id) => this.#step({ kind: 'configure', id, change: wanted })).catch(() => undefined);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     for (const { reject } of this.#asked.values()) reject(new NotLeader(null));
-    return this.#host.close();
+    this.#isClosed = true;
+    this.#timer.stop();
+    await this.#writing;
+    await this.#storage.close();
   }
 
   async #waitFor(begin: (id: number) => void): Promise<Uint8Array> {
@@ -147,6 +142,50 @@ export class ConsensusNode {
     } finally {
       this.#asked.delete(id);
     }
+  }
+
+  #step(event: ReplicaEvent): void {
+    if (this.#isClosed) return;
+    try {
+      this.#carryOut(this.#replica.step(event, performance.now()));
+    } catch (error) {
+      this.#end(error);
+      return;
+    }
+    this.#timer.set();
+  }
+
+  #carryOut(effects: readonly ReplicaEffect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === 'storage') this.#writing = this.#write(effect.operations);
+      else if (effect.kind === 'send') this.#options.send(indexOf(effect.to), effect.frame);
+      else if (effect.kind === 'answer') this.#asked.get(effect.id)?.resolve(effect.result);
+      else
+        this.#asked
+          .get(effect.id)
+          ?.reject(new NotLeader(effect.leader === 0 ? null : indexOf(effect.leader)));
+    }
+  }
+
+  async #write(operations: readonly StorageOperation[]): Promise<void> {
+    try {
+      // Never within the step that asked for it: the effects after this one come first.
+      const isStored = await this.#storage.perform(operations);
+      if (isStored) this.#step({ kind: 'stored' });
+      else {
+        this.#step({ kind: 'noRoom' });
+        setTimeout(() => this.#step({ kind: 'room' }), ROOM_RETRY_MS).unref();
+      }
+    } catch (error) {
+      this.#end(error);
+    }
+  }
+
+  #end(error: unknown): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#timer.stop();
+    this.#options.failed(error);
   }
 }
 

@@ -436,12 +436,12 @@ export class IpcKernel {
    * @returns false when a place as new or newer is known; it stays.
    */
   setLocation(endpoint: Endpoint, index: number, epoch: number): boolean {
-    return this.#parts.places.setLocation(endpoint, index, epoch);
+    return this.#parts.places.directory.set(endpoint, index, epoch);
   }
 
   /** (primary) The endpoint is dead, and location queries report that. */
   forgetLocation(endpoint: Endpoint): void {
-    this.#parts.places.forgetLocation(endpoint);
+    this.#parts.places.directory.forget(endpoint);
   }
 
   locate(endpoint: Endpoint): number | undefined {
@@ -450,7 +450,7 @@ export class IpcKernel {
 
   /** The epoch of the endpoint's place; undefined when it is not known here. */
   epochOf(endpoint: Endpoint): number | undefined {
-    return this.#parts.places.epochOf(endpoint);
+    return this.#parts.places.directory.get(endpoint)?.epoch;
   }
 
   /**
@@ -466,7 +466,7 @@ export class IpcKernel {
   }
 
   isUp(peer: number): boolean {
-    return this.#parts.losses.isUp(peer);
+    return this.#parts.places.up.has(peer);
   }
 
   /** The session with a container is over: whoever waits for an endpoint there gets EDEADSRCDST. */

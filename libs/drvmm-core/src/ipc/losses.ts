@@ -21,10 +21,6 @@ export class Losses {
     this.#parts.places.up.add(peer);
   }
 
-  isUp(peer: number): boolean {
-    return this.#parts.places.up.has(peer);
-  }
-
   peerLost(peer: number): void {
     if (!this.#parts.places.up.delete(peer)) return;
     this.#parts.primaryChange.peerLost(peer);
@@ -101,7 +97,10 @@ export class Losses {
   /** The call has moved along with its partner, to a container that may have been lost before this news came. */
   follow(caller: LocalProcess, index: number): void {
     caller.sentTo = index;
-    if (index !== this.#parts.index && (!this.isUp(index) || caller.lostMeanwhile?.has(index)))
+    if (
+      index !== this.#parts.index &&
+      (!this.#parts.places.up.has(index) || caller.lostMeanwhile?.has(index))
+    )
       this.verify(caller);
   }
 

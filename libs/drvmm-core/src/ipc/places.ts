@@ -49,22 +49,10 @@ export class Places {
     this.directory = new Directory(() => parts.primary, parts.index);
   }
 
-  setLocation(endpoint: Endpoint, index: number, epoch: number): boolean {
-    return this.directory.set(endpoint, index, epoch);
-  }
-
-  forgetLocation(endpoint: Endpoint): void {
-    this.directory.forget(endpoint);
-  }
-
   locate(endpoint: Endpoint): number | undefined {
     return this.#parts.table.find(endpoint) === undefined
       ? this.directory.indexOf(endpoint)
       : this.#parts.index;
-  }
-
-  epochOf(endpoint: Endpoint): number | undefined {
-    return this.directory.get(endpoint)?.epoch;
   }
 
   isKnown(endpoint: number): boolean {

@@ -1,10 +1,11 @@
 import { ANY, type Endpoint, formatEndpoint, makeEndpoint, PM, SYSTASK, VFS } from '../ipc/endpoint.js';
-import { OK, SUSPENDED, statusName } from '../ipc/errors.js';
+import { OK, SUSPENDED } from '../ipc/errors.js';
 import { FrameKind } from '../ipc/frame.js';
 import { IpcKernel, type IpcKernelOptions } from '../ipc/kernel.js';
 import { Message, NOTIFY_MESSAGE } from '../ipc/message.js';
 import { GRANT_READ, GRANT_WRITE, type GrantMemory, type Owner } from '../ipc/owner.js';
 import { PEER_PRIVILEGES, SERVER_PRIVILEGES } from '../ipc/privileges.js';
+import { statusName } from '../ipc/status-name.js';
 
 export type CreateKernel = (options: IpcKernelOptions) => IpcKernel;
 
