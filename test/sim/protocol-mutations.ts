@@ -65,7 +65,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica without room answers each append, and is sent the next at once',
-    2,
+    37,
     class extends Raft {
       protected override isAnswered(_round: number, _answeredRound: number): boolean {
         return false;
@@ -111,7 +111,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower keeps its own entries where they conflict',
-    9,
+    4,
     class extends Raft {
       protected override firstConflict(entries: readonly LogEntry[]): number {
         const at = entries.findIndex(({ index }) => index > this.lastIndex);
@@ -121,7 +121,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower takes all that it has for committed',
-    7,
+    5,
     class extends Raft {
       protected override followerCommit(leaderCommit: number, _lastVerified: number): number {
         return Math.min(leaderCommit, this.lastIndex);
@@ -130,7 +130,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a vote is given before it is durable',
-    20,
+    37,
     class extends Raft {
       protected override waitsForStorage(message: RaftMessage): boolean {
         return message.kind !== 'voteReply';
@@ -265,7 +265,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'old news of a member is taken for new',
-    seed: 2,
+    seed: 1,
     createSwim: (options) =>
       new (class extends Swim {
         protected override isNews(update: MemberUpdate, known: Readonly<Member>): boolean {
@@ -276,7 +276,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'a member raises the incarnation of another',
-    seed: 2,
+    seed: 4,
     createSwim: (options) =>
       new (class extends Swim {
         override step(...[event, nowMs]: Parameters<Swim['step']>): ReturnType<Swim['step']> {
