@@ -11,25 +11,33 @@
 #include <sched.h>
 #include <stddef.h>
 #include <sys/ioctl.h>
+#include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <termios.h>
 
-enum { FATAL = 255, LISTENER = 3, LISTEN_MS = 60000, RESOURCES = 16, LAST_DESCRIPTOR = -1 };
+enum { FATAL = 255, LISTENER = 3, LISTEN_MS = 60000, RESOURCES = 16, IOPRIO_WHO_PROCESS = 1 };
 /* `timeout` and `srun` signal this process first, and the others a moment later. */
 enum { WITNESS_WAIT_MS = 100 };
+/* For changes that the kernel does not report, such as the stop of a process that is no child. */
+enum { CHECK_MS = 100 };
+/* Another program that reads the terminal gets this long to take the keys first. */
+enum { KEY_WAIT_MS = 20 };
 
 /* What a child would inherit. */
 typedef struct {
-  /* The number of the caller's socket, which none of its other descriptors has. */
-  int link;
+  /* The numbers of the caller's socket and of the command's terminal, which none of its other descriptors has. */
+  int link, terminal;
+  pid_t caller, witness;
   uint32_t arguments, variables, text_bytes;
-  int umask, priority;
+  int umask, priority, policy, io_priority, personality;
   char oom_score[8];
-  bool has_terminal, is_ignored[NSIG];
+  bool leads_group, is_ignored[NSIG];
+  sigset_t blocked;
   cpu_set_t cpus;
   struct rlimit limits[RESOURCES];
 } Settings;
@@ -39,11 +47,7 @@ typedef struct {
 } Signal;
 
 static Settings settings;
-static int peer, signal_fd, master = -1;
-static pid_t command, witness;
-static int witness_fd;
-static struct termios outer_modes;
-static Buffer typed;
+static int peer, signal_fd;
 
 static bool transfer(bool sends, void *bytes, size_t length) {
   for (ssize_t count; length > 0; bytes = (char *)bytes + count, length -= count) {
@@ -68,11 +72,6 @@ static bool transfer_descriptor(bool sends, int *number, int *fd) {
   return count == sizeof *number && !(message.msg_flags & MSG_CTRUNC);
 }
 
-static void catch_signals(sigset_t *set) {
-  sigprocmask(SIG_BLOCK, set, NULL);
-  if ((signal_fd = signalfd(-1, set, SFD_NONBLOCK | SFD_CLOEXEC)) < 0) fail(FATAL, "signalfd: %m");
-}
-
 static bool take_pending(int number) {
   sigset_t set;
   sigemptyset(&set);
@@ -80,31 +79,57 @@ static bool take_pending(int number) {
   return sigtimedwait(&set, NULL, &(struct timespec){0}) > 0;
 }
 
-/* The caller's end. */
+/*
+ * The terminal. The command is in another session, so it gets a second terminal as its /dev/tty. An interactive command has that as
+ * its streams too, and the caller's is raw meanwhile. Any other shares the caller's terminal, which then takes the modes of the second.
+ */
 
-static void use_raw_terminal(bool is_raw) {
-  struct termios modes = outer_modes;
-  struct winsize size;
-  if (master < 0 || tcgetpgrp(STDIN) != getpid()) return;
-  if (is_raw) cfmakeraw(&modes);
-  tcsetattr(STDIN, TCSADRAIN, &modes);
-  if (ioctl(STDIN, TIOCGWINSZ, &size) == 0) ioctl(master, TIOCSWINSZ, &size);
+static int outer = -1, master = -1;
+static bool is_interactive;
+static struct termios known_modes;
+static Buffer typed;
+
+static bool is_foreground(void) { return tcgetpgrp(outer) == getpgrp(); }
+static bool is_own_terminal(int fd) { return tcgetsid(fd) == getsid(0); }
+
+static short master_events(void) {
+  struct pollfd state = {.fd = master, .events = POLLIN};
+  return master < 0 || poll(&state, 1, 0) < 0 ? POLLHUP : state.revents;
 }
 
-/* The command is in another session, so one that has the terminal to itself gets a second one, for job control and /dev/tty. */
+static void copy_modes(bool is_running) {
+  struct termios modes = {0};
+  struct winsize size;
+  if (ioctl(outer, TIOCGWINSZ, &size) == 0) ioctl(master, TIOCSWINSZ, &size);
+  if (!is_foreground() || tcgetattr(is_interactive ? outer : master, &modes) < 0) return;
+  struct termios wanted = modes;
+  if (is_interactive) cfmakeraw(&wanted);
+  /* A shell resets the terminal while its job is stopped. */
+  bool has_changed = memcmp(&modes, is_interactive ? &wanted : &known_modes, sizeof modes) != 0;
+  if (has_changed) known_modes = modes;
+  wanted.c_lflag &= ~EXTPROC;
+  if (is_interactive && !is_running) tcsetattr(outer, TCSADRAIN, &known_modes);
+  else if (has_changed) tcsetattr(outer, TCSADRAIN, &wanted);
+}
+
 static int open_terminal(void) {
-  if (tcgetpgrp(STDIN) != getpid() || !isatty(STDOUT) || tcgetattr(STDIN, &outer_modes) < 0) return -1;
+  if ((outer = open("/dev/tty", O_RDWR | O_NONBLOCK | O_CLOEXEC)) < 0) return -1;
+  is_interactive = is_own_terminal(STDIN) && is_own_terminal(STDOUT) && (settings.leads_group || strcmp(getenv("DRVS_CONTAINER") ?: "", "shell") == 0);
   master = posix_openpt(O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
   int inner = master < 0 || unlockpt(master) < 0 ? -1 : open(ptsname(master), O_RDWR | O_NOCTTY | O_CLOEXEC);
-  if (inner < 0 || tcsetattr(inner, TCSANOW, &outer_modes) < 0) fail(FATAL, "error: cannot open a terminal: %m");
-  use_raw_terminal(true);
+  /* In the background, the caller's terminal has the modes of a shell's line editor. */
+  if (inner < 0 || tcgetattr(is_foreground() ? outer : inner, &known_modes) < 0) fail(FATAL, "error: cannot open a terminal: %m");
+  /* The kernel then leaves echo, line editing and signals to the caller's terminal. */
+  if (!is_interactive) known_modes.c_lflag |= EXTPROC;
+  tcsetattr(inner, TCSANOW, &known_modes);
+  copy_modes(true);
   return inner;
 }
 
 static void read_keys(void *unused) {
   (void)unused;
-  ssize_t count = buffer_read(&typed, STDIN);
-  if (count <= 0 && !is_transient(count)) close_fd(&master);
+  if (!is_interactive) poll(NULL, 0, KEY_WAIT_MS);
+  if (is_foreground() && buffer_read(&typed, outer) == 0) buffer_append(&typed, known_modes.c_cc + VEOF, 1);
 }
 
 static void write_keys(void *unused) {
@@ -116,19 +141,56 @@ static void show_output(void *unused) {
   (void)unused;
   Buffer output = {0};
   buffer_read(&output, master);
-  while (output.length > 0 && (buffer_write(&output, STDOUT) > 0 || is_transient(-1))) continue;
+  while (output.length > 0 && (buffer_write(&output, outer) > 0 || is_transient(-1))) poll(&(struct pollfd){.fd = outer, .events = POLLOUT}, 1, CHECK_MS);
   buffer_free(&output);
+}
+
+/* The master reports POLLHUP while no process has its terminal open. Keys are then left for the caller. */
+static void watch_terminal(void) {
+  if (tcgetpgrp(outer) < 0) close_fd(&master);
+  if (master < 0) return;
+  short events = master_events();
+  copy_modes(true);
+  loop_wake_at(now_ms() + CHECK_MS);
+  if (events != POLLHUP) loop_watch(master, POLLIN, show_output, NULL);
+  if (events & POLLHUP) return;
+  if (typed.length > 0) loop_watch(master, POLLOUT, write_keys, NULL);
+  else if (is_foreground()) loop_watch(outer, POLLIN, read_keys, NULL);
+}
+
+static void release_terminal(void) {
+  for (int reads = 0; reads < 64 && master_events() & POLLIN; reads++) show_output(NULL);
+  copy_modes(false);
+}
+
+/* For processes that outlive the command. */
+static void show_later_output(void) {
+  if (master_events() == POLLHUP || fork() != 0) return;
+  for (; master_events() != POLLHUP; loop_wait()) loop_watch(master, POLLIN, show_output, NULL);
+  _exit(0);
+}
+
+/* The caller's end. */
+
+static int witness_fd;
+static char **words_end;
+static bool ignores_sigpipe;
+
+__attribute__((constructor)) static void remember_start(int count, char **words) {
+  struct sigaction action;
+  words_end = words + count;
+  ignores_sigpipe = sigaction(SIGPIPE, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
 /* A child that stands in for the command's descendants. It reports the signals that it gets, as those were not for this process alone. */
 static void start_witness(const sigset_t *signals) {
   int ends[2];
-  pid_t parent = getpid();
-  if (pipe2(ends, O_CLOEXEC) < 0 || (witness = fork()) < 0) fail(FATAL, "error: cannot start a process: %m");
+  if (pipe2(ends, O_CLOEXEC) < 0 || (settings.witness = fork()) < 0) fail(FATAL, "error: cannot start a process: %m");
   witness_fd = ends[0];
-  if (witness > 0) return close_fd(&ends[1]);
+  close(STDERR);
+  if (settings.witness > 0) return close_fd(&ends[1]);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  for (int number; getppid() == parent;) {
+  for (int number; getppid() == settings.caller;) {
     if (sigwait(signals, &number) == 0 && write(ends[1], &(char){number}, 1) < 0) break;
   }
   _exit(0);
@@ -136,7 +198,7 @@ static void start_witness(const sigset_t *signals) {
 
 static bool is_for_group(int number) {
   static bool is_witnessed[NSIG];
-  if (number == SIGCONT && kill(witness, SIGCONT) == 0) return true;
+  if (number == SIGCONT && kill(settings.witness, SIGCONT) == 0) return true;
   int64_t end_ms = now_ms() + WITNESS_WAIT_MS;
   for (uint8_t seen;;) {
     int64_t left_ms = is_witnessed[number] ? 0 : end_ms - now_ms();
@@ -158,36 +220,50 @@ static void forward_signal(void *unused) {
   struct signalfd_siginfo caught;
   if (read(signal_fd, &caught, sizeof caught) != sizeof caught) return;
   int number = caught.ssi_signo;
-  if (number == SIGWINCH || number == SIGCONT) use_raw_terminal(true);
-  transfer(true, &(Signal){number, caught.ssi_pid, is_for_group(number)}, sizeof(Signal));
-  if (number == SIGTSTP && master < 0) raise(SIGSTOP);
+  Signal forwarded = {number, caught.ssi_pid, is_for_group(number)};
+  /* A key's signal is for the foreground job, also if the command has started that in a group of its own. */
+  if (caught.ssi_code != SI_KERNEL || ioctl(master, TIOCSIG, number) < 0) transfer(true, &forwarded, sizeof forwarded);
+}
+
+/* The kernel discards the signal in an orphaned process group, so the command goes on then too. */
+static void stop_with(int number) {
+  sigset_t set, before;
+  sigemptyset(&set);
+  sigaddset(&set, number);
+  signal(number, SIG_DFL);
+  sigprocmask(SIG_UNBLOCK, &set, &before);
+  raise(number);
+  sigprocmask(SIG_SETMASK, &before, NULL);
+  kill(getpid(), SIGCONT);
 }
 
 static void read_status(void *unused) {
   (void)unused;
   int status;
   bool is_known = transfer(false, &status, sizeof status);
-  for (int reads = 0; reads < 64 && poll(&(struct pollfd){.fd = master, .events = POLLIN}, 1, 0) > 0; reads++) show_output(NULL);
-  use_raw_terminal(false);
+  release_terminal();
+  if (is_known && WIFSTOPPED(status)) return stop_with(WSTOPSIG(status));
+  show_later_output();
   /* A command whose monitor was killed gets SIGKILL too. */
   if (!is_known) die_of(SIGKILL);
   if (WIFSIGNALED(status)) die_of(WTERMSIG(status));
-  if (WIFEXITED(status)) _exit(WEXITSTATUS(status));
-  if (master >= 0) raise(SIGSTOP);
+  _exit(WEXITSTATUS(status));
 }
 
 /* Its own copies are closed, so that a pipe ends when the command closes it. */
-static void send_descriptors(int terminal) {
+static void send_descriptors(void) {
   DIR *list = opendir("/proc/self/fd");
   if (!list) fail(FATAL, "error: cannot list the open files: %m");
   for (struct dirent *entry; (entry = readdir(list));) {
-    int number = atoi(entry->d_name), fd = terminal >= 0 && number < STREAMS && isatty(number) ? terminal : number;
-    if (entry->d_name[0] == '.' || fcntl(number, F_GETFD) != 0) continue;
-    if (!transfer_descriptor(true, &number, &fd)) fail(FATAL, "error: cannot pass descriptor %d to the container: %m", number);
-    if (fd == number && number != STDERR) close(number);
+    int number = atoi(entry->d_name);
+    if (entry->d_name[0] == '.' || (fcntl(number, F_GETFD) != 0 && number != settings.terminal)) continue;
+    /* A command in the background must not take the keys of its shell. */
+    bool is_replaced = master >= 0 && is_own_terminal(number) && (is_interactive || (number == STDIN && !is_foreground()));
+    if (!transfer_descriptor(true, &number, &(int){is_replaced ? settings.terminal : number})) fail(FATAL, "error: cannot pass descriptor %d to the container: %m", number);
+    if (number != STDERR && number != settings.terminal) close(number);
   }
   closedir(list);
-  transfer(true, &(int){LAST_DESCRIPTOR}, sizeof(int));
+  close_fd(&settings.terminal);
 }
 
 void container_run(const char *name, char **arguments) {
@@ -196,10 +272,15 @@ void container_run(const char *name, char **arguments) {
   peer = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (connect(peer, (void *)&address, offsetof(struct sockaddr_un, sun_path) + 1 + strlen(address.sun_path + 1)) < 0) return close_fd(&peer);
   Buffer text = {0};
+  /* The primary has only counted the last words of the command line, which need not be UTF-8. */
+  int own_count = atoi(*arguments++);
   for (char **next = arguments; *next; next++) buffer_append_string(&text, *next);
+  for (char **next = words_end - own_count; *next; next++) buffer_append_string(&text, *next);
   for (char **next = environ; *next; next++) buffer_append_string(&text, *next);
-  settings = (Settings){.link = peer, .arguments = count_of(arguments), .variables = count_of(environ), .text_bytes = text.length,
-                        .umask = umask(0), .priority = getpriority(PRIO_PROCESS, 0)};
+  settings = (Settings){.link = peer, .caller = getpid(), .leads_group = getpgrp() == getpid(), .is_ignored[SIGPIPE] = ignores_sigpipe,
+                        .arguments = count_of(arguments) + own_count, .variables = count_of(environ), .text_bytes = text.length,
+                        .umask = umask(0), .priority = getpriority(PRIO_PROCESS, 0), .policy = sched_getscheduler(0),
+                        .io_priority = syscall(SYS_ioprio_get, IOPRIO_WHO_PROCESS, 0), .personality = personality(-1)};
   int score = open("/proc/self/oom_score_adj", O_RDONLY | O_CLOEXEC);
   if (read(score, settings.oom_score, sizeof settings.oom_score - 1) > 0) close(score);
   sched_getaffinity(0, sizeof settings.cpus, &settings.cpus);
@@ -212,61 +293,98 @@ void container_run(const char *name, char **arguments) {
     settings.is_ignored[number] = action.sa_handler == SIG_IGN;
     if (number != SIGCHLD && number != SIGTTIN && number != SIGTTOU) sigaddset(&forwarded, number);
   }
-  catch_signals(&forwarded);
-  int terminal = open_terminal();
-  settings.has_terminal = terminal >= 0;
-  if (transfer(true, &settings, sizeof settings) && transfer(true, buffer_data(&text), text.length)) send_descriptors(terminal);
+  sigprocmask(SIG_BLOCK, &forwarded, &settings.blocked);
+  if ((signal_fd = signalfd(-1, &forwarded, SFD_NONBLOCK | SFD_CLOEXEC)) < 0) fail(FATAL, "signalfd: %m");
+  settings.terminal = open_terminal();
+  if (transfer(true, &settings, sizeof settings) && transfer(true, buffer_data(&text), text.length)) send_descriptors();
   start_witness(&forwarded);
+  transfer(true, &(int){-settings.witness}, sizeof(int));
   for (;; loop_wait()) {
-    loop_watch(peer, POLLIN, read_status, NULL);
     loop_watch(signal_fd, POLLIN, forward_signal, NULL);
-    loop_watch(master, POLLIN, show_output, NULL);
-    if (typed.length > 0) loop_watch(master, POLLOUT, write_keys, NULL);
-    else if (master >= 0) loop_watch(STDIN, POLLIN, read_keys, NULL);
+    watch_terminal();
+    loop_watch(peer, POLLIN, read_status, NULL);
   }
 }
 
 /* The monitor's end. */
 
+static pid_t command, group;
+/* Which of the two has stopped first. The other one follows it. */
+static enum { NEITHER, CALLER, COMMAND } stopped;
+
+static void take_foreground(void) {
+  int fd = open("/dev/tty", O_RDWR | O_CLOEXEC);
+  tcsetpgrp(fd, getpgrp());
+  close_fd(&fd);
+}
+
 static _Noreturn void execute_command(char *text) {
-  setpgid(0, 0);
-  if (settings.has_terminal) tcsetpgrp(STDIN, getpid());
+  setpgid(0, group);
+  take_foreground();
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
   dprintf(score, "%s", settings.oom_score);
   umask(settings.umask);
   setpriority(PRIO_PROCESS, 0, settings.priority);
+  sched_setscheduler(0, settings.policy, &(struct sched_param){0});
+  syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, settings.io_priority);
+  personality(settings.personality);
   char **list = calloc(settings.arguments + settings.variables + 2, sizeof *list);
   for (uint32_t at = 0; list && at < settings.arguments + settings.variables; at++, text += strlen(text) + 1) list[at + (at >= settings.arguments)] = text;
   for (int resource = 0; resource < RESOURCES; resource++) setrlimit(resource, settings.limits + resource);
   for (int number = 1; number < NSIG; number++) signal(number, settings.is_ignored[number] ? SIG_IGN : SIG_DFL);
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, NULL);
+  sigprocmask(SIG_SETMASK, &settings.blocked, NULL);
   if (list) execve(*list, list, list + settings.arguments + 1);
   program_invocation_short_name = "apptainer";
   fail(FATAL, "error: the image's /bin/sh cannot be run: %m");
+}
+
+static void signal_command(int number, bool is_for_group) {
+  if (is_for_group) kill(-group, number);
+  if (!is_for_group || getpgid(command) != group) kill(command, number);
 }
 
 static void deliver_signal(void *unused) {
   (void)unused;
   Signal forwarded;
   if (!transfer(false, &forwarded, sizeof forwarded)) {
-    kill(-command, SIGKILL);
+    kill(-group, SIGKILL);
     _exit(0);
   }
+  if (forwarded.sender == getpid()) return;
+  if (forwarded.number == SIGCONT) stopped = NEITHER;
   /* When init signals the whole task, this process has the signal pending, and the command has had it already. */
   bool is_repeated = take_pending(forwarded.number) && forwarded.sender == 1 && forwarded.number != SIGCONT;
-  if (!is_repeated) kill(forwarded.is_for_group ? -command : command, forwarded.number);
+  if (!is_repeated) signal_command(forwarded.number, forwarded.is_for_group);
 }
 
 static void report_status(void *unused) {
   (void)unused;
   struct signalfd_siginfo caught;
   int status;
-  if (read(signal_fd, &caught, sizeof caught) < 0 || waitpid(command, &status, WNOHANG | WUNTRACED) <= 0) return;
-  if (!WIFSTOPPED(status) || WSTOPSIG(status) == SIGTSTP) transfer(true, &status, sizeof status);
-  if (!WIFSTOPPED(status)) _exit(0);
+  if (read(signal_fd, &caught, sizeof caught) < 0 || waitpid(command, &status, WNOHANG | WUNTRACED | WCONTINUED) <= 0) return;
+  if (WIFSTOPPED(status)) {
+    if (stopped != NEITHER) return;
+    stopped = COMMAND;
+    if (WSTOPSIG(status) == SIGSTOP) kill(settings.caller, SIGSTOP);
+    else transfer(true, &status, sizeof status);
+    return;
+  }
+  if (stopped == COMMAND && kill(settings.caller, SIGCONT) == 0) stopped = NEITHER;
+  if (WIFCONTINUED(status)) return;
+  /* The end of a session sends SIGHUP to its foreground group, which may have processes that outlive the command. */
+  take_foreground();
+  transfer(true, &status, sizeof status);
+  _exit(0);
+}
+
+static bool is_stopped(pid_t pid) {
+  char path[32], text[64] = {0};
+  snprintf(path, sizeof path, "/proc/%d/stat", pid);
+  int fd = open(path, O_RDONLY | O_CLOEXEC);
+  char *name_end = read(fd, text, sizeof text - 3) > 0 ? strrchr(text, ')') : NULL;
+  close_fd(&fd);
+  return name_end && name_end[2] == 'T';
 }
 
 int container_monitor_main(void) {
@@ -284,19 +402,28 @@ int container_monitor_main(void) {
   peer = settings.link;
   for (int number, fd = -1;; buffer_append_word(&passed, number)) {
     if (!transfer_descriptor(false, &number, &fd)) return 1;
-    if (number == LAST_DESCRIPTOR) break;
+    /* The list ends with the witness's pid, negated. */
+    if ((settings.witness = -number) > 0) break;
     if (fd != number && (dup2(fd, number) < 0 || close(fd) < 0)) return 1;
   }
-  if (settings.has_terminal) ioctl(STDIN, TIOCSCTTY, 0);
+  if (ioctl(settings.terminal, TIOCSCTTY, 0) == 0) close(settings.terminal);
   sched_setaffinity(0, sizeof settings.cpus, &settings.cpus);
+  /* The command leads its group only if `apptainer` does, since a leader cannot call setsid. */
+  if (!settings.leads_group && (group = fork()) == 0) _exit(setpgid(0, 0));
+  if (group > 0) setpgid(group, group);
   if ((command = fork()) == 0) execute_command((char *)buffer_data(&text));
   if (command < 0) fail(FATAL, "error: cannot start the command: %m");
-  setpgid(command, command);
-  for (size_t at = settings.has_terminal; at < passed.length / 4; at++) close(word_at(buffer_data(&passed), at));
-  sigemptyset(&set);
-  sigaddset(&set, SIGCHLD);
-  catch_signals(&set);
+  setpgid(command, group);
+  if (group > 0) waitpid(group, NULL, 0);
+  else group = command;
+  for (size_t at = 0; at < passed.length / 4; at++) close(word_at(buffer_data(&passed), at));
+  signal_fd = open_signal_fd((int[]){SIGCHLD, 0});
   for (;; loop_wait()) {
+    if (stopped != COMMAND && is_stopped(settings.caller)) {
+      stopped = CALLER;
+      signal_command(SIGSTOP, is_stopped(settings.witness));
+    }
+    if (stopped == NEITHER) loop_wake_at(now_ms() + CHECK_MS);
     loop_watch(signal_fd, POLLIN, report_status, NULL);
     loop_watch(peer, POLLIN, deliver_signal, NULL);
   }

@@ -21,12 +21,14 @@ import {
 
 jest.setTimeout(SLOW_MS);
 
+const JOB_CONTROL = join(import.meta.dirname, '../programs/job-control.py');
+
 export function containerTests() {
   beforeAll(async () => {
     writeFileSync(join(folder, 'one.sif'), busyboxSif('one'));
     writeFileSync(join(folder, 'two.sif'), busyboxSif('two'));
     writeFileSync(join(folder, 'device.sif'), busyboxSif('device', "-p 'device c 644 0 0 1 3'"));
-    await run('scp one.sif two.sif device.sif lab@drvs:');
+    await run(`scp one.sif two.sif device.sif '${JOB_CONTROL}' lab@drvs:`);
   });
 
   test('exec, run and shell see the image, the home, the binds and the variables', async () => {
@@ -81,6 +83,7 @@ export function containerTests() {
       timeout 2 $run sh -c "$tree"; echo timeout $?; began; left
       setsid $run sh -c "$tree" & began; kill -KILL -- -$!; wait $!; echo killed $?; left
       $run sh -c 'kill -SEGV $$'; echo crashed $?
+      $run setsid sh -c 'sleep 0.2; exit 5'; echo session $?
       $run yes | head -1; echo \${PIPESTATUS[*]}
       python3 -c 'import os, pty, sys
 pid, fd = pty.fork()
@@ -89,7 +92,38 @@ os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[
     const script = `cat >cases <<'END'\n${cases}\nEND
       for run in env 'apptainer exec one.sif'; do run=$run bash cases 2>/dev/null; done; true`;
     const expected =
-      'caught\nchild 0\ncaught\nchild 138\ntimeout 124\nkilled 137\ncrashed 139\ny\n141 0\ninterrupted 2\n';
+      'caught\nchild 0\ncaught\nchild 138\ntimeout 124\nkilled 137\ncrashed 139\nsession 5\ny\n141 0\ninterrupted 2\n';
+    expect(await sh('ana', script)).toBe(expected.repeat(2));
+  });
+
+  test('job control and /dev/tty work for a container as for a child', async () => {
+    const script = `for run in busybox 'apptainer exec one.sif'; do python3 job-control.py "$run"; done`;
+    expect(await sh('ana', script)).toBe('as a child\n'.repeat(2));
+  });
+
+  test('containers keep their terminals through a move', async () => {
+    const script = "python3 job-control.py 'apptainer exec one.sif' /home/shared/terminals.open";
+    const id = await submit('ana', '--mem=100', script);
+    await untilOutput('ana', id, /ready/);
+    await move(await taskOf(id));
+    await open('terminals');
+    await untilOutput('ana', id, /^ready\nas a child\n$/);
+    await untilJob(id, { state: 'COMPLETED' });
+  });
+
+  test('a command has the bytes, settings and directory of its caller, and its jobs can outlive it', async () => {
+    const cases = `$run printf '[%s]' '' -- $'\\xff' | od -An -tx1
+      script=kept $run sh -c 'echo $script'
+      (cd /usr/share/doc; $run sh -c 'pwd; ls -d bash')
+      (trap '' PIPE; $run grep SigIgn /proc/self/status)
+      chrt -b 0 setarch -R ionice -c3 $run sh -c 'cut -d" " -f41 /proc/self/stat; cat /proc/self/personality; ionice'
+      $run sh -c 'exec >&- 2>&-; until rm /tmp/closed; do sleep 0.05; done' 2>&1 | (cat; touch /tmp/closed)
+      $run sh -c '(until rm /tmp/ended 2>&-; do sleep 0.05; done; echo later) &' > >(cat); touch /tmp/ended; wait $!
+      seq 40 | xargs -P 8 -n 1 $run echo | sort -n | diff - <(seq 40)`;
+    const script = `cat >cases <<'END'\n${cases}\nEND
+      for run in busybox "apptainer exec $HOME/one.sif"; do run=$run bash cases; done`;
+    const expected =
+      ' 5b 5d 5b 2d 2d 5d 5b ff 5d\nkept\n/usr/share/doc\nbash\nSigIgn:\t0000000000001000\n3\n00040000\nidle\nlater\n';
     expect(await sh('ana', script)).toBe(expected.repeat(2));
   });
 
@@ -122,6 +156,7 @@ os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[
       'exec -B none:/data one.sif true': 'does not exist',
       'exec -B .:/proc one.sif true': 'nothing can be bound at /proc',
       'exec -B .:/home/ana/devices one.sif true': 'nothing can be bound at /dev',
+      "exec --env A=$'\\xff' one.sif true": 'the value of A is not UTF-8',
       'exec none.sif true': 'No such file',
       'exec cut.sif true': 'damaged or incomplete',
       'exec zeroed.sif true': 'cannot be unpacked',
@@ -144,7 +179,7 @@ os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[
       'ana',
       '--mem=100 --tmp=50M',
       `cp one.sif job.sif; mkdir bound; cd $(mktemp -d); echo given >input
-      apptainer exec ~/two.sif sh -c 'echo ready; ${gate('container')}' &
+      (cd /usr/share; apptainer exec ~/two.sif sh -c 'echo ready; ${gate('container')}; ls doc >/dev/null') &
       apptainer exec -B ~/bound:/data,$HOME/bound:/fixed:ro ~/job.sif sh -c '${inside}'; wait
       cat result ~/bound/*; apptainer exec ~/job.sif cat /opt/tool/version`,
     );

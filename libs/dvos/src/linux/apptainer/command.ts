@@ -17,6 +17,8 @@ const FATAL = 255;
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** They name files of the caller's image. */
 const NOT_PASSED = /^(LD_LIBRARY_PATH|LD_PRELOAD|BASH_ENV|BASH_FUNC_.*|(APPTAINER|SINGULARITY)(ENV)?_.*)$/;
+/** As in Apptainer, any other current directory is bound. */
+const NOT_BOUND = /^\/(bin|etc|lib|lib64|mnt|opt|sbin|usr|var|(dev|proc|sys|\.drvs)(\/.*)?)?$/;
 /** Without the last ones, programs would size themselves for the whole node. */
 const KEPT_WHEN_CLEAN =
   /^(HOME|TERM|LANG|USER|LOGNAME|(https?|no|all|ftp)_proxy|DRVS_SHARE|(OMP|RAYON)_NUM_THREADS|GOMAXPROCS)$/i;
@@ -35,7 +37,7 @@ const reader = new OptionReader(
 );
 
 /** $1: the directory; then the variables that outrank the image's, `--`, and the command. */
-const ENTER = `for script in /.singularity.d/env/*.sh; do [ ! -f "$script" ] || . "$script"; done
+const ENTER = `for drvs_script in /.singularity.d/env/*.sh; do [ ! -f "$drvs_script" ] || . "$drvs_script"; done
 cd "$1" || exit ${FATAL}; shift
 while [ "$1" != -- ]; do case $1 in
   PREPEND_PATH=*) PATH=\${1#*=}:$PATH ;; APPEND_PATH=*) PATH=$PATH:\${1#*=} ;; *) export "$1" ;;
@@ -67,18 +69,21 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
   const socket = `drvs-container-${invocation.token}`;
   const caller = deps.table.known(invocation.pid);
   const preload = await startContainer(deps, caller, { source, binds, name: socket });
-  const shell = options.get('shell');
-  const command =
+  const shell = subcommand === 'shell' && options.get('shell');
+  const program =
     subcommand === 'exec'
-      ? words
-      : subcommand === 'shell' && shell
-        ? [shell, ...words]
-        : ['/bin/sh', '-c', subcommand === 'run' ? RUN : SHELL, name, ...words];
+      ? []
+      : shell
+        ? [shell]
+        : ['/bin/sh', '-c', subcommand === 'run' ? RUN : SHELL, name];
   return [
     ...environmentOf(invocation, options.has('cleanenv'), 'path' in source ? source.path : image),
+    // native/container.c gives a shell the terminal also if a script has started it.
+    ...setAll({ DRVS_CONTAINER: subcommand }),
     ...(home === undefined ? [] : setAll({ HOME: home })),
     ...setAll({ LD_PRELOAD: preload }),
-    ...['in-container', socket, '/bin/sh', '-c', ENTER, name, directory, ...variables, '--', ...command],
+    ...['in-container', socket, String(words.length)],
+    ...['/bin/sh', '-c', ENTER, name, directory, ...variables, '--', ...program],
   ];
 };
 
@@ -132,6 +137,9 @@ async function bindsOf(
       throw refusal(`the bind source ${source} does not exist`);
     binds.set(destination, { source, destination, isFolder: isSourceFolder, isReadOnly: mode === 'ro' });
   }
+  const isCovered = binds.keys().some((destination) => `${cwd}/`.startsWith(`${destination}/`));
+  if (!isCovered && !NOT_BOUND.test(cwd) && binds.size < MAX_CONTAINER_BINDS)
+    binds.set(cwd, { source: cwd, destination: cwd, isFolder: true, isReadOnly: false });
   return [...binds.values()];
 }
 
@@ -160,6 +168,8 @@ async function variablesOf({ env, read }: GuestInvocation, options: Options): Pr
   const all = [...prefixed, ...listed, ...(options.get('env')?.split(/,(?=\w+=)/) ?? [])];
   const malformed = all.find((each) => !/^[A-Za-z_]\w*=/.test(each));
   if (malformed !== undefined) throw refusal(`${malformed} is not of the form NAME=VALUE`);
+  const undecoded = all.find((each) => each.includes('\uFFFD'))?.split('=')[0];
+  if (undecoded) throw refusal(`the value of ${undecoded} is not UTF-8`, 'Export the variable instead.');
   return all;
 }
 
@@ -172,7 +182,6 @@ function environmentOf({ env }: GuestInvocation, isClean: boolean, image: string
     ...dropped.flatMap((each) => ['unset', each]),
     ...setAll({
       PATH: DEFAULT_PATH,
-      DRVS_CONTAINER: 'yes',
       PS1: 'Apptainer> ',
       APPTAINER_CONTAINER: image,
       SINGULARITY_CONTAINER: image,
