@@ -129,7 +129,8 @@ static int open_terminal(void) {
 static void read_keys(void *unused) {
   (void)unused;
   if (!is_interactive) poll(NULL, 0, KEY_WAIT_MS);
-  if (is_foreground() && buffer_read(&typed, outer) == 0) buffer_append(&typed, known_modes.c_cc + VEOF, 1);
+  if (master_events() & POLLHUP || !is_foreground()) return;
+  if (buffer_read(&typed, outer) == 0) buffer_append(&typed, known_modes.c_cc + VEOF, 1);
 }
 
 static void write_keys(void *unused) {

@@ -32,7 +32,7 @@ def enter(keys, expected):
 
 
 def has_state(process, state):
-    until(lambda: open(f"/proc/{process}/stat").read().split(") ")[1][0] == state, f"state {state}")
+    until(lambda: open(f"/proc/{process}/stat").read().split(") ")[1][0] in state, f"state {state}")
 
 
 def interactive_shell():
@@ -77,7 +77,8 @@ def sigstop():
             has_state(child, state)
             has_state(started, state)
             has_state(grandchild, other if state == "T" else state)
-    enter("kill %%; wait\n", "Terminated")
+    enter("disown; echo is $?\n", "is 0\n")
+    os.killpg(started, signal.SIGKILL)
 
 
 def password_in_a_pipeline():
@@ -92,9 +93,10 @@ def keys_for_the_next_command():
 
 
 def background_reader():
-    enter("$run sh -c 'echo is $$; read line; echo got $line' 2>&1 >/dev/tty | cat &\n", r"is \d+\n")
+    child = enter("$run sh -c 'exec >&2; echo is $$; read line; echo got $line' >/dev/null &\n", r"is (\d+)\n")[1]
+    has_state(child, "ST")
     enter("echo $((6 * 7))\n", "42\n")
-    enter("fg\n", r"fg\n.*\| cat\n")
+    enter("fg\n", r"fg\n.*/dev/null\n")
     enter("two\n", "got two\n0 outer> ")
 
 
