@@ -136,6 +136,7 @@ const apiLayers = {
     'certificates',
     'config',
     'resources',
+    'errors',
   ],
 };
 const API = '^apps/api/src/';

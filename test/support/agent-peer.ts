@@ -76,8 +76,19 @@ export class AgentPeer {
     ...target,
     met: 'timed-out',
   });
-  /** Without it, the agent is of a version that cannot describe its copies. */
-  describe: ((drvmId: string) => StoredCopy | null) | null = null;
+  /** What it stores of a DRVM. By default each copy holds files. */
+  describe = (drvmId: string): StoredCopy | null => {
+    const [spec = null, container] = [this.specs.get(drvmId), this.containers.get(drvmId)];
+    if (!spec && !container) return null;
+    return {
+      spec,
+      index: spec?.index ?? null,
+      wanted: container?.state === 'stopped' ? 'stopped' : 'running',
+      home: spec && { index: spec.home, epoch: spec.homeEpoch ?? 0 },
+      hasFiles: true,
+      folder: `/data/${drvmId}`,
+    };
+  };
   /** What each of its containers says that its programs use. */
   guestMemoryBytes = 0;
   /** What its host has drawn since the agent started. */
@@ -227,10 +238,9 @@ export class AgentPeer {
 
   async #serve(method: AgentMethod, raw: unknown, context: RpcContext): Promise<unknown> {
     const drvmId = (raw as { drvmId?: string }).drvmId;
-    if (method === 'drvm.describe' && this.describe) return { copy: this.describe(drvmId!) };
-    // As an agent of a version that knows nothing of the others.
+    if (method === 'drvm.describe') return { copy: this.describe(drvmId!) };
+    // It opens no direct links, and does not join the agents' own cluster.
     if (
-      method === 'drvm.describe' ||
       method === 'node.connect' ||
       (raw as { method?: string }).method === 'container.connect' ||
       method === 'cluster.prepare' ||
@@ -366,6 +376,7 @@ export class AgentPeer {
       links: peers
         .filter((peer) => peer.index !== index)
         .map((peer) => ({ index: peer.index, state: missing.includes(peer) ? 'down' : 'up' })),
+      extents: { usedBytes: 0, usableBytes: 0, isMoving: false, failure: '', unavailable: 0, slices: [] },
     };
   }
 }

@@ -1,12 +1,11 @@
 import { createHash } from 'node:crypto';
-import { CollectionView, DrvsError, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
+import { DrvsError, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
 import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
-import { Prisma } from '../gen/client.js';
 import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../platform/background-jobs/recurring.js';
 import { RecurringService } from '../platform/background-jobs/recurring-service.js';
-import { Database, type Transaction } from '../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../platform/database/database.js';
 import { assignmentRepository } from './assignment.repository.js';
 import { type Call, contentOf, DrvmVisits, isFileChanged, statOf, VISITS_AT_ONCE } from './drvm-visits.js';
 import { handedOutVersions, type WorkEntry, WorkFolder } from './work-folder.js';
@@ -101,13 +100,13 @@ export class DeadlineLoop extends RecurringService {
       await assignmentRepository.putSubmission(tx, assignmentId, seatId, {
         takenFor: dueAt,
         retryAt: null,
-        result: jsonOf(folder.result()),
+        result: toJson(folder.result()),
         entries,
       });
     } catch (error) {
       signal.throwIfAborted();
       folder.fail(error);
-      const result = jsonOf({ ...folder.result(), outcome: 'failed', files: 0, changed: 0 });
+      const result = toJson({ ...folder.result(), outcome: 'failed', files: 0, changed: 0 });
       await assignmentRepository.putSubmission(tx, assignmentId, seatId, {
         retryAt: new Date(Date.now() + RETRY_AFTER_MS),
         result,
@@ -115,8 +114,6 @@ export class DeadlineLoop extends RecurringService {
     }
   }
 }
-
-const jsonOf = (result: CollectionView): Prisma.InputJsonObject => JSON.parse(JSON.stringify(result));
 
 /** Large files come last, the smallest first, so that data cannot push the work out. */
 async function store(

@@ -15,7 +15,7 @@ import { nodeState } from '../cluster/nodes/node-view.js';
 import { readPieces } from '../drvms/files/file-pieces.js';
 import { refuseUnfinishedRestore } from '../drvms/lifecycle/start-request.js';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../drvms/model/drvm-view.js';
+import { type DrvmRow, findDrvm, lockDrvm, onDrvm } from '../drvms/model/drvm-view.js';
 import { PoolFiles } from '../drvms/pool/pool-files.js';
 import { PrimaryService } from '../drvms/processes/primary.service.js';
 import { requireNothingUnderWay } from '../drvms/slice-changes/change-records.js';
@@ -24,6 +24,7 @@ import { OperationsService } from '../operations/operations.service.js';
 import { SYSTEM } from '../platform/access/actor.js';
 import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
 import { Database } from '../platform/database/database.js';
+import { fallback } from '../platform/errors/fallback.js';
 
 /** DRVMs that one hand-out or collection has open at once. */
 export const VISITS_AT_ONCE = 3;
@@ -45,12 +46,7 @@ export type Call = <M extends ContainerMethod>(
 ) => Promise<Reply<ContainerResult<M>>>;
 
 export async function statOf(call: Call, path: string): Promise<FileStat | null> {
-  try {
-    return (await call('file.stat', { path })).result;
-  } catch (error) {
-    if (DrvsError.from(error).code === 'NotFound') return null;
-    throw error;
-  }
+  return (await call('file.stat', { path }).catch(fallback(null, 'NotFound')))?.result ?? null;
 }
 
 /** A whole file. @throws DrvsError StateConflict if a program replaces it meanwhile */
@@ -164,7 +160,7 @@ export class DrvmVisits {
   ): Promise<{ drvm: DrvmRow; opening?: string }> {
     try {
       return await this.database.system(async (tx) => {
-        await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+        await lockDrvm(tx, drvmId);
         await requireNothingUnderWay(tx, drvmId, null);
         const drvm = await findDrvm(tx, drvmId);
         if (drvm.wantedState === 'running') return { drvm };

@@ -15,7 +15,7 @@ import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
 import type { Prisma } from '../gen/client.js';
 import type { Actor } from '../platform/access/actor.js';
 import { AuditService } from '../platform/audit/audit.service.js';
-import { Database } from '../platform/database/database.js';
+import { Database, toJson } from '../platform/database/database.js';
 import { personOf } from '../platform/grants/drvm-access.js';
 import { assignmentRepository } from './assignment.repository.js';
 import { AssignmentsService } from './assignments.service.js';
@@ -137,7 +137,7 @@ export class FeedbackService {
       const save = (): Promise<void> =>
         this.database.system(async (saving) => {
           await assignmentRepository.putSubmission(saving, assignment.id, seat.id, {
-            feedback: feedback as unknown as Prisma.InputJsonObject,
+            feedback: toJson(feedback),
           });
           await assignmentRepository.recordRecipients(saving, where, userIds);
         });

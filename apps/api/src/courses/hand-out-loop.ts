@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorCode } from '@drvs/contracts';
+import { DrvsError } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
@@ -7,6 +7,7 @@ import type { HandOut } from '../gen/client.js';
 import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../platform/background-jobs/recurring.js';
 import { RecurringService } from '../platform/background-jobs/recurring-service.js';
+import { TRANSIENT_ERRORS } from '../platform/background-jobs/transient-errors.js';
 import { Database } from '../platform/database/database.js';
 import { errorSummary } from '../platform/http/error-summary.js';
 import { suspendedError } from '../platform/resources/suspended-error.js';
@@ -17,7 +18,6 @@ import { type HandedOutFile, putFile } from './put-file.js';
 const CHECK_EVERY_MS = 5_000;
 const RETRY_AFTER_MS = 60_000;
 const DELIVERIES_PER_ROUND = 200;
-const TRANSIENT: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnreachable', 'Timeout']);
 
 type Files = (handOut: HandOut) => Promise<HandedOutFile[]>;
 
@@ -37,7 +37,8 @@ export class HandOutLoop extends RecurringService {
 
   async #round(stop: AbortSignal): Promise<void> {
     const deliver = async (signal: AbortSignal): Promise<void> => {
-      const files = once((handOut: HandOut) => this.#filesOf(handOut));
+      const loaded = new Map<string, Promise<HandedOutFile[]>>();
+      const files: Files = (handOut) => loaded.getOrInsertComputed(handOut.id, () => this.#filesOf(handOut));
       await forEachConcurrently(VISITS_AT_ONCE, await this.#dueDrvms(), (drvmId) =>
         this.#deliver(drvmId, files, signal),
       );
@@ -126,15 +127,7 @@ async function putAll(
     return { state: 'delivered', changed: changed.sort() };
   } catch (thrown) {
     const error = DrvsError.from(thrown);
-    if (signal.aborted || isWaiting || TRANSIENT.has(error.code)) throw error;
+    if (signal.aborted || isWaiting || TRANSIENT_ERRORS.has(error.code)) throw error;
     return { state: 'failed', changed: changed.sort(), error: errorSummary(error) };
   }
-}
-
-function once(load: Files): Files {
-  const loaded = new Map<string, Promise<HandedOutFile[]>>();
-  return (handOut) => {
-    if (!loaded.has(handOut.id)) loaded.set(handOut.id, load(handOut));
-    return loaded.get(handOut.id)!;
-  };
 }

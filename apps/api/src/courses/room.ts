@@ -3,7 +3,7 @@ import { requireEnvironment } from '../drvms/model/drvm-environment.js';
 import { withPinnedImage } from '../drvms/model/drvm-image.js';
 import { clusterSnapshot } from '../drvms/placement/cluster-snapshot.js';
 import { placementRequestOf, type SettledDrvm, withoutNodes } from '../drvms/placement/drvm-request.js';
-import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../drvms/placement/on-demand.js';
+import { chargeOf, occupy, placeNew, requireQuotaToStart } from '../drvms/placement/on-demand.js';
 import { requireAllowedDvos } from '../identity/tenants/allowed-dvos.js';
 import { requireQuota } from '../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../identity/tenants/tenants.service.js';
@@ -30,20 +30,13 @@ export async function roomFor(
   const placement = placementRequestOf(request);
   const charge = chargeOf(request, placement.total);
   const quota = quotaOf(tenant);
-  const snapshot = await clusterSnapshot(tx, undefined, Date.now(), [], []);
-  const nodes = snapshot.map((node) => ({ ...node, free: { ...node.free } }));
-  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const nodes = await clusterSnapshot(tx, undefined, [], []);
   let used = await usedBy(tx, tenantId);
   let refusal: DrvsError | undefined;
   const take = (): void => {
     requireQuotaToStart(tenant.name, quota, placement.total);
     requireQuota(tenant.name, quota, used, charge);
-    for (const { nodeId, amounts, exclusive } of placeNew(request, placement, nodes).slices) {
-      const node = byId.get(nodeId)!;
-      node.free = takeFrom(node, request, amounts);
-      node.slices++;
-      node.isExclusive ||= exclusive;
-    }
+    occupy(nodes, placeNew(request, placement, nodes), request);
     used = sumAmounts([used, charge]);
   };
   return () => {
@@ -81,21 +74,10 @@ export async function countAtOnce(
     (name) => ((quota[name] ?? Number.POSITIVE_INFINITY) - used[name]) / placement.total[name],
   );
   const limit = Math.min(Math.max(planned, seats.length) - running, ...byQuota.map(Math.floor));
-  const nodes = (await clusterSnapshot(tx, undefined, Date.now(), [], [])).map((node) => ({
-    ...node,
-    free: { ...node.free },
-  }));
+  const nodes = await clusterSnapshot(tx, undefined, [], []);
   let more = 0;
   try {
-    for (; more < limit; more++)
-      for (const { nodeId, amounts, exclusive } of placeNew({}, placement, nodes).slices) {
-        const node = nodes.find(({ id }) => id === nodeId)!;
-        Object.assign(node, {
-          free: takeFrom(node, { dvos: request.dvos }, amounts),
-          slices: node.slices + 1,
-          isExclusive: exclusive,
-        });
-      }
+    for (; more < limit; more++) occupy(nodes, placeNew({}, placement, nodes), { dvos: request.dvos });
   } catch (error) {
     if (!(error instanceof DrvsError)) throw error;
   }

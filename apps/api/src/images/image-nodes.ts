@@ -16,7 +16,7 @@ export async function imageNodes(
   compare: (a: ImageNode, b: ImageNode) => number = () => 0,
 ): Promise<[ImageNode, ...ImageNode[]]> {
   const poolOf = ({ traits = [] }: NodeSnapshot) => traits.find((trait) => trait.startsWith('pool:')) ?? '';
-  const capable = (await clusterSnapshot(tx, undefined, Date.now(), [], [])).filter(
+  const capable = (await clusterSnapshot(tx, undefined, [], [])).filter(
     (node) => node.traits?.includes('dvos:linux') && poolOf(node) !== '',
   );
   const [first, ...others] = [...Map.groupBy(capable, poolOf).values()]

@@ -13,7 +13,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../cluster/agents/agent-links.js';
 import { pinnedName, requireImageFor } from '../drvms/model/drvm-image.js';
-import { findDrvm } from '../drvms/model/drvm-view.js';
+import { findAccessibleDrvm, findDrvm } from '../drvms/model/drvm-view.js';
 import { vmSpecOf } from '../drvms/model/vm-spec.js';
 import { requireAllowedDvos } from '../identity/tenants/allowed-dvos.js';
 import { findTenant, readTenant } from '../identity/tenants/tenants.service.js';
@@ -24,7 +24,6 @@ import { Database, type Transaction } from '../platform/database/database.js';
 import { lockTenant } from '../platform/database/lock-tenant.js';
 import { newId } from '../platform/database/new-id.js';
 import { recordEvent } from '../platform/events/record-event.js';
-import { requireAccess } from '../platform/grants/drvm-access.js';
 import { keyset } from '../platform/http/paging.js';
 import { SettingsService } from '../platform/settings/settings.service.js';
 import { findImage, imageRepository, imageViews, nameTaken, WITH_TENANT } from './image.repository.js';
@@ -111,11 +110,7 @@ export class ImagesService {
     { name, from, guest = 'guest1', asIs = false, withHomes = false }: CaptureImage,
   ): Promise<OperationView> {
     requirePermission(actor, 'image:write');
-    const drvm = await this.database.as(actor, async (tx) => {
-      const found = await findDrvm(tx, from);
-      await requireAccess(tx, actor, found, 'use');
-      return found;
-    });
+    const drvm = await findAccessibleDrvm(this.database, actor, from, 'use');
     requireFeature(drvm.dvos, 'guests', 'from');
     const tenant = await this.#ownerOf(actor, { name, tenant: drvm.tenantId });
     const work = await this.#workOf({ name }, tenant, { kind: 'import' }, `${drvm.name}/${guest}`);

@@ -17,6 +17,8 @@ import { CONFIG, type Config } from '../../platform/config/config.js';
 import {
   AgentCalls,
   type AgentLink,
+  type AgentParams,
+  type AgentResult,
   type ContainerParams,
   type ContainerResult,
   type Reply,
@@ -69,6 +71,17 @@ export class AgentLinks implements OnApplicationShutdown {
   /** Of this process. */
   all(): AgentLink[] {
     return [...this.#links.values()];
+  }
+
+  /** Calls the agent of a node, through whichever API process it is connected to. */
+  async call<M extends AgentMethod>(
+    node: { id: string; name?: string },
+    method: M,
+    params: AgentParams<M>,
+    options?: RpcCallOptions,
+  ): Promise<AgentResult<M>> {
+    const agent = await this.reach(node.id, node.name);
+    return (await agent.call(method, params, options)).result;
   }
 
   /** Of this process. @throws DrvsError NodeUnreachable */

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { agentName, DrvsError, type KnownNode, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { agentName, type KnownNode, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import {
   type Authority,
@@ -32,16 +32,8 @@ export class ClusterMembers {
     private readonly secrets: SecretBox,
   ) {}
 
-  /** At each connection: where the others are may have changed. An agent of a version without this stays alone. */
+  /** Runs at each connection, since the addresses of the other agents may have changed. */
   async welcome(link: AgentLink): Promise<void> {
-    try {
-      await this.#welcome(link);
-    } catch (error) {
-      if (DrvsError.from(error).code !== 'NotFound') throw error;
-    }
-  }
-
-  async #welcome(link: AgentLink): Promise<void> {
     const { nodeId, nodeName } = link;
     const authority = await this.#authority();
     const authorityCertificate = authority.certificate;

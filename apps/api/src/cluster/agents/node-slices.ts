@@ -22,20 +22,8 @@ export interface ExpectedSlice {
   };
 }
 
-interface Row {
-  node_id: string;
-  slice_index: number;
-  spec_generation: string;
-  terms_generation: string;
-  host: string | null;
-  parking: string | null;
-  certificate: string | null;
-  id: string;
-  name: string;
-  state: DrvmState;
-  wanted_state: DrvmWantedState;
-  is_busy: boolean;
-}
+type Row = Omit<ExpectedSlice, 'specGeneration' | 'termsGeneration'> &
+  Record<'nodeId' | 'spec' | 'terms', string>;
 
 /** SQL: something is changing the DRVM `d`. */
 export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id AND o.state IN ('queued', 'running') AND o.kind LIKE 'drvm.%')
@@ -44,10 +32,10 @@ export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id A
 /** The subquery hides the number of nodes from PostgreSQL, which would otherwise plan this again for each heartbeat. */
 const SLICES = {
   name: 'expected-slices',
-  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.terms_generation::text, s.host, s.parking, s.certificate,
-      d.id::text, d.name, d.state::text, d.wanted_state::text,
-      ${IS_BUSY}
-        OR EXISTS (SELECT FROM quarantined_copy q WHERE q.drvm_id = d.id AND q.reason = 'newer') AS is_busy
+  text: `SELECT s.node_id::text AS "nodeId", s.slice_index AS index, s.spec_generation::text AS spec,
+                s.terms_generation::text AS terms, s.host, s.parking, s.certificate,
+                json_build_object('id', d.id, 'name', d.name, 'state', d.state, 'wantedState', d.wanted_state, 'isBusy',
+                  ${IS_BUSY} OR EXISTS (SELECT FROM quarantined_copy q WHERE q.drvm_id = d.id AND q.reason = 'newer')) AS drvm
     FROM slice s JOIN drvm d ON d.id = s.drvm_id WHERE s.node_id = ANY((SELECT $1::uuid[])::uuid[])`,
 };
 
@@ -56,7 +44,7 @@ const SLICES = {
 export class NodeSlices {
   readonly #slices = new BatchLoader<null, ExpectedSlice[]>(async (_, nodeIds) => {
     const { rows } = await this.database.pool.query<Row>({ ...SLICES, values: [nodeIds] });
-    const byNode = Map.groupBy(rows, ({ node_id }) => node_id);
+    const byNode = Map.groupBy(rows, ({ nodeId }) => nodeId);
     return new Map([...byNode].map(([nodeId, found]) => [nodeId, found.map(expectedOf)]));
   });
 
@@ -67,18 +55,8 @@ export class NodeSlices {
   }
 }
 
-const expectedOf = (row: Row): ExpectedSlice => ({
-  index: row.slice_index,
-  specGeneration: BigInt(row.spec_generation),
-  termsGeneration: BigInt(row.terms_generation),
-  host: row.host,
-  parking: row.parking,
-  certificate: row.certificate,
-  drvm: {
-    id: row.id,
-    name: row.name,
-    state: row.state,
-    wantedState: row.wanted_state,
-    isBusy: row.is_busy,
-  },
+const expectedOf = ({ spec, terms, ...slice }: Row): ExpectedSlice => ({
+  ...slice,
+  specGeneration: BigInt(spec),
+  termsGeneration: BigInt(terms),
 });

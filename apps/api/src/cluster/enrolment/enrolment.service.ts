@@ -10,13 +10,12 @@ import {
   RESOURCE_CLASSES,
 } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
-import type { Prisma } from '../../gen/client.js';
 import { credentialRepository } from '../../identity/auth/credential.repository.js';
 import { type Actor, systemActor } from '../../platform/access/actor.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { AgentLinks } from '../agents/agent-links.js';
 import { versionRefusal } from '../agents/agent-version.js';
@@ -90,7 +89,7 @@ export class EnrolmentService {
     inventory: NodeInventory,
   ): Promise<string> {
     const known = await tx.node.findUnique({ where: { name }, select: { id: true, lastSeenAt: true } });
-    const shared = { credentialHash, inventory: asJson(inventory), agentVersion: inventory.agentVersion };
+    const shared = { credentialHash, inventory: toJson(inventory), agentVersion: inventory.agentVersion };
     if (!known) {
       const { id } = await nodeRepository.create(tx, { name, ...shared, probation: 'pending' });
       await applyInventory(tx, id, inventory);
@@ -109,8 +108,6 @@ export class EnrolmentService {
     return known.id;
   }
 }
-
-const asJson = (inventory: NodeInventory) => inventory as unknown as Prisma.InputJsonObject;
 
 /** The agent's own deeds in the audit. */
 const agentActor = (name: string): Actor => ({

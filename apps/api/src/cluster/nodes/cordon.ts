@@ -1,6 +1,7 @@
 import type { Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { announceNode } from './announce-node.js';
+import { lockInventories } from './inventory.repository.js';
 import { nodeRepository } from './node.repository.js';
 
 const CHANGES = {
@@ -15,7 +16,7 @@ const CHANGES = {
  * @returns false when it was closed already
  */
 export async function cordon(tx: Transaction, nodeId: string, by: string): Promise<boolean> {
-  await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
+  await lockInventories(tx, [nodeId]);
   return change(tx, nodeId, by, 'cordoned');
 }
 

@@ -1,5 +1,5 @@
 import type { ResourceClass } from '@drvs/contracts';
-import type { Inventory } from '../../gen/client.js';
+import { type Inventory, Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
 type Change = Partial<Pick<Inventory, 'total' | 'reserved' | 'allocationRatio' | 'step'>>;
@@ -16,3 +16,9 @@ export const inventoryRepository = {
     await tx.inventory.update({ where: { nodeId_class: { nodeId, class: name } }, data });
   },
 };
+
+/** Locks the inventories of these nodes, or of all, always in one order. Nothing is allocated on them meanwhile. */
+export async function lockInventories(tx: Transaction, nodeIds?: readonly string[]): Promise<void> {
+  const where = nodeIds ? Prisma.sql`WHERE node_id = ANY(${nodeIds}::uuid[])` : Prisma.empty;
+  await tx.$queryRaw`SELECT 1 FROM inventory ${where} ORDER BY node_id, class FOR UPDATE`;
+}

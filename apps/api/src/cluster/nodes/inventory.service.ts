@@ -10,7 +10,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
-import type { Inventory, Prisma } from '../../gen/client.js';
+import type { Inventory } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -18,7 +18,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { cordon, uncordon } from './cordon.js';
-import { inventoryRepository } from './inventory.repository.js';
+import { inventoryRepository, lockInventories } from './inventory.repository.js';
 import {
   type InventoryChange,
   MAX_TAINTS,
@@ -59,7 +59,7 @@ export class InventoryService {
     requirePermission(actor, 'node:write');
     const { id } = await this.database.as(actor, (tx) => findNode(tx, reference));
     return this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${id}::uuid ORDER BY class FOR UPDATE`;
+      await lockInventories(tx, [id]);
       const node = await findNode(tx, id);
       const before = inventoryViewOf(node);
       requireGeneration(`the inventory of ${node.name}`, generation, before.generation);
@@ -268,7 +268,7 @@ export class InventoryService {
     const { id } = await this.database.as(actor, (tx) => findNode(tx, reference));
     return this.database.system(async (tx) => {
       // Placements that counted on the node as it was have ended when this goes on: they hold its inventory.
-      await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${id}::uuid ORDER BY class FOR UPDATE`;
+      await lockInventories(tx, [id]);
       await tx.$queryRaw`SELECT 1 FROM node WHERE id = ${id}::uuid FOR UPDATE`;
       const node = await findNode(tx, id);
       requireGeneration(`the node ${node.name}`, generation, node.generation);
@@ -294,7 +294,7 @@ export class InventoryService {
       text: `${actorLabel(actor)} ${text}`,
       data: { by: actorLabel(actor) },
     });
-    await this.audit.append(tx, actor, kind, `node/${node.name}`, null, details as Prisma.InputJsonObject);
+    await this.audit.append(tx, actor, kind, `node/${node.name}`, null, details);
   }
 }
 

@@ -11,7 +11,7 @@ import {
   ResourceAmounts,
 } from '@drvs/contracts';
 import type { Inventory, Node, Slice } from '../../gen/client.js';
-import { type Actor } from '../../platform/access/actor.js';
+import type { Actor } from '../../platform/access/actor.js';
 import { seesWholeCluster } from '../../platform/access/permissions.js';
 import { chargedOf, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { placeOf, probationOf, traitsOf } from './node-rules.js';
@@ -154,13 +154,12 @@ export function nodeViewOf(node: NodeSummary, actor: Actor, now = Date.now()): N
     return { ...base, capacity: own, reserved: own, allocated: own, used, labels: {} };
   }
   const { total, heldBack, given } = ledgerOf(node.inventories);
-  const measured = ResourceAmounts.safeParse(node.used);
   return {
     ...base,
     capacity: toAmounts(total),
     reserved: toAmounts(sumAmounts([heldBack, given])),
     allocated: toAmounts(given),
-    used: toAmounts(measured.success ? measured.data : looseAmounts(node.used)),
+    used: toAmounts(looseAmounts(node.used)),
     labels: labelsOf(node),
   };
 }

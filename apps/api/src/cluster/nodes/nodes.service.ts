@@ -14,6 +14,7 @@ import { decodeCursor, keyset, type PageQuery } from '../../platform/http/paging
 import { byReference } from '../../platform/http/reference.js';
 import { ApiAuthority } from '../../platform/tls/api-authority.js';
 import { sliceRepository } from '../slices/slice.repository.js';
+import { lockInventories } from './inventory.repository.js';
 import { requireLost } from './lost-node.js';
 import { nodeRepository } from './node.repository.js';
 import { NodeReads } from './node-reads.js';
@@ -151,7 +152,7 @@ export class NodesService {
     requirePermission(actor, 'node:write');
     const { id } = await this.database.as(actor, (tx) => findNode(tx, reference));
     await this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${id}::uuid ORDER BY class FOR UPDATE`;
+      await lockInventories(tx, [id]);
       const row = await findNode(tx, id);
       requireGeneration(`the node ${row.name}`, generation, row.generation);
       const holders = [...new Set(row.slices.map(({ drvm }) => drvm.name))];

@@ -13,9 +13,10 @@ import {
 } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
-import { type Actor } from '../../platform/access/actor.js';
+import type { Actor } from '../../platform/access/actor.js';
 import { mayDo } from '../../platform/access/permissions.js';
 import { Transaction } from '../../platform/database/database.js';
+import { lockDrvm } from '../model/drvm-view.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 
 export function peopleSettingsOf(
@@ -98,7 +99,7 @@ export async function lockPeopleSettings(
   tx: Transaction,
   id: string,
 ): Promise<ReturnType<typeof peopleSettingsOf>> {
-  await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR NO KEY UPDATE`;
+  await lockDrvm(tx, id, 'NO KEY UPDATE');
   const { request } = await tx.drvm.findUniqueOrThrow({ where: { id }, select: { request: true } });
   return peopleSettingsOf(request);
 }

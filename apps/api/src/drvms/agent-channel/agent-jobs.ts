@@ -36,19 +36,26 @@ export class AgentJobProcessor {
   async perform(nodeId: string, name: AgentJob, data: unknown, signal: AbortSignal): Promise<unknown> {
     // A release up to 0.4 left this job in the queue. Its operation resumes through the Mover.
     if (name === 'process.migrate') return null;
-    if (name === 'node.shutdown') return this.#shutDown(nodeId, data, signal);
-    if (name === 'node.witness') return this.#witness(nodeId, data, signal);
-    const drvmId = drvmOf(name, data);
+    if (name === 'node.shutdown' || name === 'node.witness') return this.#call(nodeId, name, data, signal);
     // One after another, as they were asked for: one that was given up is ended here, and what undoes it goes after it.
-    return this.#turns.run(`${nodeId}/${drvmId}`, () => this.#change(nodeId, name, data, signal));
+    return this.#turns.run(`${nodeId}/${drvmOf(name, data)}`, () => this.#call(nodeId, name, data, signal));
   }
 
-  async #change(nodeId: string, name: DrvmJob, data: unknown, signal: AbortSignal): Promise<unknown> {
+  async #call(
+    nodeId: string,
+    name: keyof typeof TIMEOUT_MS,
+    data: unknown,
+    signal: AbortSignal,
+  ): Promise<unknown> {
     signal.throwIfAborted();
     const link = this.links.require(nodeId);
     const options = { timeoutMs: TIMEOUT_MS[name], signal };
+    // A probe changes nothing, so it may also come late.
+    if (name === 'node.witness') return (await link.call(name, AgentJobs[name].parse(data), options)).result;
     await this.#requireUnderWay(AgentJobs[name].parse(data).operationId);
     switch (name) {
+      case 'node.shutdown':
+        return (await link.call(name, {}, options)).result;
       case 'drvm.prepare': {
         const { drvmId, index } = AgentJobs[name].parse(data);
         return (await link.call(name, { drvmId, index }, options)).result;
@@ -77,19 +84,6 @@ export class AgentJobProcessor {
         return (await link.call(name, { drvmId }, options)).result;
       }
     }
-  }
-
-  /** It changes nothing, so it may also come late. */
-  async #witness(nodeId: string, data: unknown, signal: AbortSignal): Promise<unknown> {
-    const params = AgentJobs['node.witness'].parse(data);
-    const options = { timeoutMs: TIMEOUT_MS['node.witness'], signal };
-    return (await this.links.require(nodeId).call('node.witness', params, options)).result;
-  }
-
-  async #shutDown(nodeId: string, data: unknown, signal: AbortSignal): Promise<unknown> {
-    await this.#requireUnderWay(AgentJobs['node.shutdown'].parse(data).operationId);
-    const options = { timeoutMs: TIMEOUT_MS['node.shutdown'], signal };
-    return (await this.links.require(nodeId).call('node.shutdown', {}, options)).result;
   }
 
   /** A job may come late, from a queue that nobody served for a while. */

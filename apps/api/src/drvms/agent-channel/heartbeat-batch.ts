@@ -12,7 +12,7 @@ const MAX_BATCH_SIZE = 1_000;
 
 interface Waiting<Beat> {
   beat: Beat;
-  settle: { resolve(isKnown: boolean): void; reject(error: unknown): void }[];
+  written: PromiseWithResolvers<boolean>;
 }
 
 export class HeartbeatBatch<Beat> {
@@ -27,17 +27,11 @@ export class HeartbeatBatch<Beat> {
 
   /** @returns false when there is no such node any more */
   add(nodeId: string, beat: Beat): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      const waiting = this.#waiting.get(nodeId);
-      if (waiting) {
-        waiting.beat = beat;
-        waiting.settle.push({ resolve, reject });
-      } else {
-        this.#waiting.set(nodeId, { beat, settle: [{ resolve, reject }] });
-      }
-      if (this.#waiting.size >= MAX_BATCH_SIZE) this.#flush();
-      else this.#timer ??= setTimeout(() => this.#flush(), this.#wasLarge ? GATHER_MS : FEW_GATHER_MS);
-    });
+    const written = this.#waiting.get(nodeId)?.written ?? Promise.withResolvers<boolean>();
+    this.#waiting.set(nodeId, { beat, written });
+    if (this.#waiting.size >= MAX_BATCH_SIZE) this.#flush();
+    else this.#timer ??= setTimeout(() => this.#flush(), this.#wasLarge ? GATHER_MS : FEW_GATHER_MS);
+    return written.promise;
   }
 
   /** One batch after another: an older heartbeat never overwrites a newer one. All that arrive during a slow write form one batch. */
@@ -53,10 +47,9 @@ export class HeartbeatBatch<Beat> {
       this.#waiting = new Map();
       try {
         const known = await this.write(new Map([...batch].map(([nodeId, { beat }]) => [nodeId, beat])));
-        for (const [nodeId, { settle }] of batch)
-          for (const { resolve } of settle) resolve(known.has(nodeId));
+        for (const [nodeId, { written }] of batch) written.resolve(known.has(nodeId));
       } catch (error) {
-        for (const { settle } of batch.values()) for (const { reject } of settle) reject(error);
+        for (const { written } of batch.values()) written.reject(error);
       }
     });
   }

@@ -19,7 +19,7 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { recordLostProcess } from '../../operations/lost-processes.js';
 import { systemActor } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, toJson } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { type NewEvent, recordEvent } from '../../platform/events/record-event.js';
 import { DrvmConditions } from '../conditions/drvm-conditions.js';
@@ -182,10 +182,7 @@ export class NodeReports {
         where: { id: nodeId },
         select: { inventory: true, agentVersion: true },
       });
-      const known = {
-        inventory: JSON.parse(JSON.stringify(inventory)),
-        agentVersion: inventory.agentVersion,
-      };
+      const known = { inventory: toJson(inventory), agentVersion: inventory.agentVersion };
       if (!node || isDeepStrictEqual(node, known)) return;
       if (node.agentVersion === known.agentVersion && hasSameLastingFacts(node.inventory, known.inventory))
         await nodeRepository.setInventory(tx, nodeId, known.inventory);

@@ -56,13 +56,12 @@ export class Reconciliation {
   }
 
   #firstReview(link: AgentLink): PromiseWithResolvers<void> {
-    const known = this.#firstReviews.get(link);
-    if (known) return known;
-    const review = Promise.withResolvers<void>();
-    this.#firstReviews.set(link, review);
-    if (link.peer.isClosed) review.resolve();
-    else link.peer.onClosed(() => review.resolve());
-    return review;
+    return this.#firstReviews.getOrInsertComputed(link, () => {
+      const review = Promise.withResolvers<void>();
+      if (link.peer.isClosed) review.resolve();
+      else link.peer.onClosed(() => review.resolve());
+      return review;
+    });
   }
 
   async compare(link: AgentLink, containers: readonly ContainerState[]): Promise<void> {

@@ -1,5 +1,7 @@
 /** The table `job_loan`, and the limits of slices that follow from it. A slice shrinks before another grows by its memory. */
+
 import { Injectable } from '@nestjs/common';
+import { lockInventories } from '../../cluster/nodes/inventory.repository.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, sqlState } from '../../platform/database/sql-state.js';
@@ -157,7 +159,7 @@ export class LoanLedger {
   #change<T>(slices: readonly LoanSlice[], change: (tx: Transaction) => Promise<T>): Promise<T> {
     return this.database.system(async (tx) => {
       const nodeIds = slices.map(({ nodeId }) => nodeId);
-      await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ANY(${nodeIds}::uuid[]) ORDER BY node_id, class FOR UPDATE`;
+      await lockInventories(tx, nodeIds);
       const result = await change(tx);
       for (const { id } of slices) await sliceRepository.applyJobLoans(tx, id);
       return result;
@@ -165,8 +167,7 @@ export class LoanLedger {
   }
 
   async #push(slices: readonly LoanSlice[]): Promise<boolean> {
-    return (await Promise.all(slices.map(({ drvmId, nodeId }) => this.specs.tryPush(drvmId, nodeId)))).every(
-      Boolean,
-    );
+    const taken = await Promise.all(slices.map(({ drvmId, nodeId }) => this.specs.push(drvmId, nodeId)));
+    return taken.every(Boolean);
   }
 }

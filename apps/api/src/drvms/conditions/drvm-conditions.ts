@@ -4,6 +4,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { PRESENT } from '../../platform/resources/parking.js';
+import { CHANGING_DRVM, lockDrvm } from '../model/drvm-view.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { drvmCondition, type SliceCondition } from './drvm-condition.js';
 
@@ -19,7 +20,7 @@ export class DrvmConditions {
 
   async refreshOne(tx: Transaction, drvmId: string): Promise<void> {
     // What is read of it in several statements must be of one moment: an operation may just be ending.
-    await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR NO KEY UPDATE`;
+    await lockDrvm(tx, drvmId, 'NO KEY UPDATE');
     const drvm = await tx.drvm.findUnique({
       where: { id: drvmId },
       include: {
@@ -29,11 +30,7 @@ export class DrvmConditions {
           include: { node: { select: { name: true, lastSeenAt: true } } },
           orderBy: { index: 'asc' },
         },
-        operations: {
-          where: { state: { in: ['queued', 'running'] }, kind: { startsWith: 'drvm.' } },
-          select: { id: true },
-          take: 1,
-        },
+        operations: { where: CHANGING_DRVM, select: { id: true }, take: 1 },
         sliceChanges: { where: { endedAt: null }, select: { id: true }, take: 1 },
       },
     });

@@ -5,6 +5,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { isPresent } from '../../platform/resources/parking.js';
+import { lockDrvm } from '../model/drvm-view.js';
 import { notFenced, replaceFencedPrimary } from '../pool/pool-failover.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { isEvicted, specifiedDrvm } from '../specs/container-spec.js';
@@ -37,7 +38,7 @@ export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Pr
 
 /** A DRVM with pooled files takes a removed slice for a fenced one, and need not be lost with any node. */
 async function requireSurvives(tx: Transaction, drvmId: string, { id, name }: NodeRow): Promise<void> {
-  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR NO KEY UPDATE`;
+  await lockDrvm(tx, drvmId, 'NO KEY UPDATE');
   await replaceFencedPrimary(tx, drvmId);
   const drvm = await specifiedDrvm(tx, drvmId);
   const slice = drvm.slices.find(({ nodeId }) => nodeId === id);

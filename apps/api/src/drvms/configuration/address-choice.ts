@@ -69,15 +69,14 @@ export class AddressChoice {
 
   /** Every node of the DRVM may become the holder, so each must be on the segment. */
   async #isInUse({ slices }: DrvmRow, candidate: Candidate): Promise<boolean> {
-    const checks = slices.map(async ({ node: { id, name } }, nth) => {
+    const checks = slices.map(async ({ node }, nth) => {
       try {
-        const agent = await this.links.reach(id, name);
         const params = { ...candidate, probes: nth === 0 };
-        return (await agent.call('node.checkAddress', params, { timeoutMs: CHECK_TIMEOUT_MS })).result
+        return (await this.links.call(node, 'node.checkAddress', params, { timeoutMs: CHECK_TIMEOUT_MS }))
           .isInUse;
       } catch (cause) {
         const { message, hint = 'Try again.' } = DrvsError.from(cause).texts;
-        throw refusal(msg`${name}: ${message}`, { hint, cause });
+        throw refusal(msg`${node.name}: ${message}`, { hint, cause });
       }
     });
     return (await Promise.all(checks)).includes(true);

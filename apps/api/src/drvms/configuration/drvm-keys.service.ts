@@ -9,14 +9,14 @@ import { Prisma } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { createAuthority, signMember } from '../../platform/certificates/authority.js';
+import { signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { isPresent } from '../../platform/resources/parking.js';
 import { findDrvm } from '../model/drvm-view.js';
-import { openAuthority, sealedAuthority } from '../model/sealed-authority.js';
+import { openAuthority, replacementAuthority } from '../model/sealed-authority.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
-import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../specs/container-spec.js';
+import { type SpecifiedDrvm, specifiedDrvm, specOf, WITH_SPEC } from '../specs/container-spec.js';
 import { sendSpec } from '../specs/send-spec.js';
 
 const CALL = { timeoutMs: 30_000 };
@@ -49,26 +49,20 @@ export class DrvmKeys {
     requirePermission(actor, 'node:write');
     const { id, name, tenantId } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
     await this.audit.record(actor, 'drvm.rotate-keys.requested', `drvm/${name}`, tenantId, {});
-    let drvm: SpecifiedDrvm = await this.database.unrestricted.drvm.findUniqueOrThrow({
-      where: { id },
-      include: WITH_SPEC,
-    });
+    let drvm = await specifiedDrvm(this.database.unrestricted, id);
     const former = openAuthority(this.secrets, drvm).certificate;
     drvm = await this.#step(drvm, async (tx) => {
       if (pemBlocks(former).length > 1) return;
-      const next = await createAuthority(id);
-      const both = { ...next, certificate: `${next.certificate}\n${former}` };
-      await drvmRepository.setAuthority(tx, id, sealedAuthority(this.secrets, id, both));
+      await drvmRepository.setAuthority(tx, id, await replacementAuthority(this.secrets, id, former));
     });
     const { certificate: both, privateKey } = openAuthority(this.secrets, drvm);
     const certificate = (pemBlocks(both)[0] as string).trim();
     const signed = new Map<string, string>();
     for (const slice of drvm.slices.filter(isPresent)) {
-      const agent = await this.links.reach(slice.nodeId, slice.node.name);
-      const { result } = await agent.call('drvm.rekey', { drvmId: id }, CALL);
+      const { certificateRequest } = await this.links.call(slice.node, 'drvm.rekey', { drvmId: id }, CALL);
       signed.set(
         slice.id,
-        await signMember({ certificate, privateKey }, id, slice.index, result.certificateRequest),
+        await signMember({ certificate, privateKey }, id, slice.index, certificateRequest),
       );
     }
     drvm = await this.#step(drvm, async (tx) => {
@@ -104,10 +98,9 @@ export class DrvmKeys {
       await change(tx);
       return read();
     });
-    for (const { nodeId, node, index } of drvm.slices.filter(isPresent)) {
-      const agent = await this.links.reach(nodeId, node.name);
+    for (const { node, index } of drvm.slices.filter(isPresent)) {
       await sendSpec(this.database.unrestricted, drvm, index, (current) =>
-        agent.call('drvm.update', specOf(current, index), CALL),
+        this.links.call(node, 'drvm.update', specOf(current, index), CALL),
       );
     }
     return drvm;

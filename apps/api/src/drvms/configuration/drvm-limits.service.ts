@@ -1,4 +1,4 @@
-import { type ContainerLoad, type DrvmLimitsView, DrvsError, Tuning } from '@drvs/contracts';
+import { type ContainerLoad, type DrvmLimitsView, Tuning } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -6,10 +6,11 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { findDrvm } from '../model/drvm-view.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
-import { tuningOf, WITH_SPEC } from '../specs/container-spec.js';
+import { specifiedDrvm, tuningOf } from '../specs/container-spec.js';
 import { SpecPush } from '../specs/spec-push.js';
 
 /** A node that takes longer is shown without a load. */
@@ -56,10 +57,7 @@ export class DrvmLimits {
   }
 
   async #view(id: string): Promise<DrvmLimitsView> {
-    const drvm = await this.database.unrestricted.drvm.findUniqueOrThrow({
-      where: { id },
-      include: WITH_SPEC,
-    });
+    const drvm = await specifiedDrvm(this.database.unrestricted, id);
     const slices = await Promise.all(
       drvm.slices.map(async ({ node, nodeId }) => ({ node: node.name, load: await this.#load(id, nodeId) })),
     );
@@ -67,13 +65,7 @@ export class DrvmLimits {
   }
 
   async #load(id: string, nodeId: string): Promise<ContainerLoad | null> {
-    try {
-      const agent = await this.links.reach(nodeId);
-      const { result } = await agent.call('drvm.list', {}, { timeoutMs: LOAD_TIMEOUT_MS });
-      return result.find(({ drvmId }) => drvmId === id)?.load ?? null;
-    } catch (error) {
-      if (error instanceof DrvsError) return null;
-      throw error;
-    }
+    const containers = this.links.call({ id: nodeId }, 'drvm.list', {}, { timeoutMs: LOAD_TIMEOUT_MS });
+    return (await containers.catch(fallback(null)))?.find(({ drvmId }) => drvmId === id)?.load ?? null;
   }
 }

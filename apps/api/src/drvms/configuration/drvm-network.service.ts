@@ -19,10 +19,9 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { sqlState, UNIQUE_VIOLATION, violates } from '../../platform/database/sql-state.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { addressColumns, addressOf } from '../model/drvm-address.js';
-import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, findLockedDrvm } from '../model/drvm-view.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { portRepository } from '../repositories/port.repository.js';
 import { SpecPush } from '../specs/spec-push.js';
@@ -121,9 +120,7 @@ export class DrvmNetwork {
     }
     try {
       const { view, nodes } = await this.database.system(async (tx) => {
-        await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-        const drvm = await findDrvm(tx, id);
-        requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+        const drvm = await findLockedDrvm(tx, id, generation);
         const former = addressOf(drvm);
         const segment = isKept ? former : chosen;
         if (segment === undefined && open?.length) throw noAddress(drvm.name);

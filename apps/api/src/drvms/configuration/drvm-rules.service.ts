@@ -1,14 +1,12 @@
 import { type DrvmRulesView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import type { Prisma } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { requireGeneration } from '../../platform/http/etag.js';
-import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, findLockedDrvm } from '../model/drvm-view.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { nodeTermsOf } from '../placement/placement-terms.js';
@@ -53,25 +51,17 @@ export class DrvmRules {
     await this.database.system(async (tx) => {
       // One change of affinities at a time: each sees what those before it bind.
       await tx.$queryRaw`SELECT pg_advisory_xact_lock(hashtext('drvs.affinities'))::text`;
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-      const drvm = await findDrvm(tx, id);
-      requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+      const drvm = await findLockedDrvm(tx, id, generation);
       if (change.affinity ?? change.antiAffinity) await writeAffinities(tx, drvm, change, named);
       const { affinity: _, antiAffinity: __, ...terms } = change;
-      const request = {
-        ...(drvm.request as Prisma.JsonObject),
-        ...(JSON.parse(JSON.stringify(terms)) as Prisma.JsonObject),
-      };
-      await drvmRepository.revise(tx, id, { request: request as Prisma.InputJsonObject });
+      await drvmRepository.revise(tx, id, { request: { ...(drvm.request as object), ...toJson(terms) } });
       await recordEvent(tx, {
         kind: 'drvm.rules-changed',
         ...aboutDrvm(drvm),
         text: `${actorLabel(actor)} changed the placement rules of ${drvm.name}: ${Object.keys(change).join(', ')}`,
         data: { by: actorLabel(actor) },
       });
-      await this.audit.append(tx, actor, 'drvm.rules', `drvm/${drvm.name}`, drvm.tenantId, {
-        change: JSON.parse(JSON.stringify(change)) as Prisma.InputJsonObject,
-      });
+      await this.audit.append(tx, actor, 'drvm.rules', `drvm/${drvm.name}`, drvm.tenantId, { change });
     });
     return this.#view(actor, id);
   }

@@ -20,8 +20,7 @@ export async function requireOutboundOn(
 ): Promise<void> {
   await forEachConcurrently(CALLS_AT_ONCE, nodes, async ({ id, name }) => {
     try {
-      const agent = await links.reach(id, name);
-      await agent.call('node.checkOutbound', {}, { timeoutMs: CHECK_TIMEOUT_MS });
+      await links.call({ id, name }, 'node.checkOutbound', {}, { timeoutMs: CHECK_TIMEOUT_MS });
     } catch (cause) {
       const { code, message } = DrvsError.from(cause);
       if (code === 'NodeUnreachable') return;

@@ -5,7 +5,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
-import type { DrvmRow } from '../model/drvm-view.js';
+import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { closedNodes, nodesToAvoid, requireOpen } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
 
@@ -37,8 +37,7 @@ export class ConsolesService {
     const { result } = await this.audit.around(
       actor,
       'console.open',
-      `drvm/${found.name}`,
-      found.tenantId,
+      onDrvm(found),
       { command: request.command },
       () => this.primary.call(found, 'console.open', params, { timeoutMs: OPEN_TIMEOUT_MS }),
       ({ result: { console, pid, command } }) => ({ console, pid, command }),
@@ -49,7 +48,7 @@ export class ConsolesService {
   async close(actor: Actor, drvm: string, console: number): Promise<void> {
     requirePermission(actor, 'process:write');
     const found = await this.primary.find(actor, drvm, 'use');
-    await this.audit.around(actor, 'console.close', `drvm/${found.name}`, found.tenantId, { console }, () =>
+    await this.audit.around(actor, 'console.close', onDrvm(found), { console }, () =>
       this.primary.call(found, 'console.close', { console }),
     );
   }

@@ -50,8 +50,6 @@ export class RoomClaims {
   async #set(drvmId: string, claim: RoomClaim & { key: string; durationMs: number }): Promise<void> {
     const drvm = await this.work.drvm(drvmId);
     if (!capabilitiesOf(drvm.dvos).slurmJobs || drvm.wantedState !== 'running') return;
-    const primary = primarySliceOf(drvm);
-    const node = { id: primary.nodeId, name: primary.node.name };
-    await this.links.callContainer(node, drvmId, 'job.reserve', claim, CALL);
+    await this.links.callContainer(primarySliceOf(drvm).node, drvmId, 'job.reserve', claim, CALL);
   }
 }

@@ -13,7 +13,8 @@ import type { Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import type { DrvmRow } from '../model/drvm-view.js';
+import { fallback } from '../../platform/errors/fallback.js';
+import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { FilesService, replacementOptions } from './files.service.js';
 import type { ZipEntry } from './zip.js';
@@ -103,7 +104,7 @@ export class FileTreeService {
             first: entries[0]?.path ?? null,
             last: entries.at(-1)?.path ?? null,
           };
-    await this.audit.around(actor, 'file.write', `drvm/${found.name}`, found.tenantId, details, async () => {
+    await this.audit.around(actor, 'file.write', onDrvm(found), details, async () => {
       const written = keepModes ? await this.#withPresentModes(found, path, entries) : entries;
       await this.primary.call(
         found,
@@ -118,13 +119,11 @@ export class FileTreeService {
     const pathOf = (entry: TreeEntry): string => posix.join(root, entry.path);
     const present = new Map<string, FileStat>();
     for (const path of new Set(entries.map((entry) => posix.dirname(pathOf(entry))))) {
-      try {
-        for (const file of (await this.primary.call(found, 'file.list', { path })).result)
-          present.set(file.path, file);
-      } catch (error) {
-        // The batch creates it, or reports what is in its way.
-        if (!['NotFound', 'InvalidInput', 'NotAllowed'].includes(DrvsError.from(error).code)) throw error;
-      }
+      // The batch creates a missing folder, or reports what is in its way.
+      const listed = await this.primary
+        .call(found, 'file.list', { path })
+        .catch(fallback(null, 'NotFound', 'InvalidInput', 'NotAllowed'));
+      for (const file of listed?.result ?? []) present.set(file.path, file);
     }
     return entries.map((entry) => {
       const file = present.get(pathOf(entry));

@@ -10,11 +10,13 @@ import {
   usableDiskGiB,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import type { ContainerParams } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { peopleSettingsOf } from '../access/drvm-people.js';
-import type { DrvmRow } from '../model/drvm-view.js';
+import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { PIECE_BYTES, readPieces } from './file-pieces.js';
 import type { Rename } from './file-requests.js';
@@ -109,7 +111,7 @@ export class FilesService {
       posix.dirname(path),
       `.${posix.basename(path).slice(0, 60).toWellFormed()}.${randomUUID()}`,
     );
-    await this.#audited(actor, found, 'file.write', { path }, async () => {
+    await this.audit.around(actor, 'file.write', onDrvm(found), { path }, async () => {
       const draftMode = mode ?? (await this.#permissionsOf(found, path));
       const keep = mode === undefined ? 'owner-and-mode' : 'owner';
       const draftOf: UploadTarget = { path, mode: draftMode, modes: mode === undefined ? 'default' : modes };
@@ -154,18 +156,21 @@ export class FilesService {
 
   /** What is wrong with the path is left for the write to report. */
   async #permissionsOf(found: DrvmRow, path: string): Promise<number> {
-    try {
-      const { kind, mode } = (await this.primary.call(found, 'file.stat', { path })).result;
-      return kind === 'file' ? mode & 0o777 : NEW_FILE_MODE;
-    } catch (error) {
-      if (['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) return NEW_FILE_MODE;
-      throw error;
-    }
+    const present = await this.#present(found, { path });
+    return present?.kind === 'file' ? present.mode & 0o777 : NEW_FILE_MODE;
+  }
+
+  /** Null if nothing is at the path. */
+  async #present(found: DrvmRow, params: ContainerParams<'file.stat'>): Promise<FileStat | null> {
+    const reply = await this.primary
+      .call(found, 'file.stat', params)
+      .catch(fallback(null, 'NotFound', 'InvalidInput'));
+    return reply?.result ?? null;
   }
 
   async makeDirectory(actor: Actor, drvm: string, path: string, parents: boolean): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
-    await this.#audited(actor, found, 'file.mkdir', { path }, () =>
+    await this.audit.around(actor, 'file.mkdir', onDrvm(found), { path }, () =>
       this.primary.call(found, 'file.makeDirectory', { path, parents }),
     );
     return (await this.primary.call(found, 'file.stat', { path })).result;
@@ -173,7 +178,7 @@ export class FilesService {
 
   async rename(actor: Actor, drvm: string, { from, to, replace }: Rename): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
-    await this.#audited(actor, found, 'file.rename', { from, to }, async () => {
+    await this.audit.around(actor, 'file.rename', onDrvm(found), { from, to }, async () => {
       const noReplace = !replace && from !== to;
       if (noReplace) await this.#requireAbsent(found, to);
       await this.primary.call(found, 'file.rename', { from, to, noReplace });
@@ -183,12 +188,7 @@ export class FilesService {
 
   /** `noReplace` closes the race after this check, but containers of release 0.5.0 ignore it. */
   async #requireAbsent(found: DrvmRow, path: string): Promise<void> {
-    try {
-      await this.primary.call(found, 'file.stat', { path, ofLink: true });
-    } catch (error) {
-      if (['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) return;
-      throw error;
-    }
+    if (!(await this.#present(found, { path, ofLink: true }))) return;
     throw new DrvsError('AlreadyExists', msg`${path} exists`, {
       hint: 'Choose another name, or ask to replace it.',
     });
@@ -196,7 +196,7 @@ export class FilesService {
 
   async remove(actor: Actor, drvm: string, path: string, recursive: boolean): Promise<void> {
     const found = await this.writable(actor, drvm);
-    await this.#audited(actor, found, 'file.remove', { path }, () =>
+    await this.audit.around(actor, 'file.remove', onDrvm(found), { path }, () =>
       this.primary.call(found, 'file.remove', { path, recursive }),
     );
   }
@@ -209,16 +209,6 @@ export class FilesService {
   writable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:write');
     return this.primary.use(actor, drvm, 'use');
-  }
-
-  #audited(
-    actor: Actor,
-    { name, tenantId }: DrvmRow,
-    action: string,
-    details: Record<string, string>,
-    act: () => Promise<unknown>,
-  ): Promise<unknown> {
-    return this.audit.around(actor, action, `drvm/${name}`, tenantId, details, act);
   }
 }
 

@@ -101,8 +101,7 @@ export class GuestDisks {
       guests: vmSpecOf(drvm)?.guests,
       homeGiB: drvm.slices.reduce((sum, { diskGiB }) => sum + diskGiB, 0),
     };
-    const agent = await this.links.reach(node.id, node.name);
     const request = { drvmId: drvm.id, dvos: drvm.dvos, method, params: { ...params, ...owner } };
-    return (await agent.call('pool.callFiles', request, { timeoutMs: CHANGE_TIMEOUT_MS, ...options })).result;
+    return this.links.call(node, 'pool.callFiles', request, { timeoutMs: CHANGE_TIMEOUT_MS, ...options });
   }
 }

@@ -19,7 +19,7 @@ import { Database } from '../../platform/database/database.js';
 import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
 import { requireDefaultHardware } from '../model/drvm-image.js';
-import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, lockDrvm, onDrvm } from '../model/drvm-view.js';
 import { vmSpecOf } from '../model/vm-spec.js';
 import { checkedUserData } from '../placement/user-data.js';
 import { PrimaryService } from '../processes/primary.service.js';
@@ -87,24 +87,21 @@ export class GuestsService {
     const { userData, ...settings } = change;
     if (image === null) requireDefaultHardware(settings);
     const vm = await this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+      await lockDrvm(tx, id);
       await requireNothingUnderWay(tx, id, null);
       const drvm = await findDrvm(tx, id);
-      const request = {
-        ...(drvm.request as object),
-        vm: {
-          ...vmSpecOf(drvm),
-          ...settings,
-          ...(userData !== undefined && { userData: checkedUserData(userData) }),
-        },
+      const changed = {
+        ...vmSpecOf(drvm),
+        ...settings,
+        ...(userData !== undefined && { userData: checkedUserData(userData) }),
       };
-      await drvmRepository.revise(tx, id, { request });
+      await drvmRepository.reviseRequest(tx, id, 'vm', changed);
       await sliceRepository.renewSpecsOfDrvm(tx, id);
       await this.audit.append(tx, actor, 'guest.configure', `drvm/${name}`, tenantId, {
         ...settings,
         ...(userData !== undefined && { hasUserData: userData !== '' }),
       });
-      return request.vm;
+      return changed;
     });
     await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
     return GuestSettings.strip().parse(vm);
@@ -141,13 +138,13 @@ export class GuestsService {
 
   async #change<T>(
     actor: Actor,
-    { id, name, tenantId }: DrvmRow,
+    drvm: DrvmRow,
     action: 'guest.control' | 'guest.snapshot',
     params: Record<string, string | boolean>,
     call: () => Promise<T>,
   ): Promise<T> {
     // A guest that boots while a slice moves would take both places.
-    await this.database.system((tx) => requireNothingUnderWay(tx, id, null));
-    return this.audit.around(actor, action, `drvm/${name}`, tenantId, params, call);
+    await this.database.system((tx) => requireNothingUnderWay(tx, drvm.id, null));
+    return this.audit.around(actor, action, onDrvm(drvm), params, call);
   }
 }

@@ -11,6 +11,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { DrvmCommandsService } from '../lifecycle/drvm-commands.service.js';
+import { CHANGING_DRVM } from '../model/drvm-view.js';
 import { deletionTimeOf } from '../model/lease-warnings.js';
 import { type LeaseChange, leaseRepository } from '../repositories/lease.repository.js';
 import { ResizeService } from '../resize/resize.service.js';
@@ -34,11 +35,7 @@ const WITH_DRVM = {
     include: {
       tenant: { select: { name: true } },
       slices: true,
-      operations: {
-        where: { state: { in: ['queued', 'running'] as const }, kind: { startsWith: 'drvm.' } },
-        select: { id: true },
-        take: 1,
-      },
+      operations: { where: CHANGING_DRVM, select: { id: true }, take: 1 },
     },
   },
 } satisfies Prisma.LeaseInclude;

@@ -9,7 +9,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, lockDrvm } from '../model/drvm-view.js';
 import { deletionTimeOf, marksBehind } from '../model/lease-warnings.js';
 import {
   changedTerms,
@@ -42,8 +42,13 @@ export class LeasesService {
   }
 
   /** Gives it a lease, or changes the terms that are mentioned. With a new end, one that had ended goes on. */
-  set(actor: Actor, reference: string, change: LeaseTerms, generation: number | null): Promise<LeaseView> {
-    return this.#change(actor, reference, generation, async (tx, drvm, before) => {
+  async set(
+    actor: Actor,
+    reference: string,
+    change: LeaseTerms,
+    generation: number | null,
+  ): Promise<LeaseView> {
+    const lease = await this.#change(actor, reference, generation, async (tx, drvm, before) => {
       const now = new Date();
       const terms = before ? changedTerms(keptTermsOf(before), change) : change;
       if (terms.startsAt !== undefined && Date.parse(terms.startsAt) > now.getTime()) {
@@ -74,16 +79,17 @@ export class LeasesService {
         data: { by: actorLabel(actor), until },
       };
     });
+    return lease!;
   }
 
   /** From its end, or from now if that has passed: the DRVM may then be started again. */
-  extend(
+  async extend(
     actor: Actor,
     reference: string,
     { bySeconds }: z.infer<typeof LeaseExtension>,
     generation: number | null,
   ): Promise<LeaseView> {
-    return this.#change(actor, reference, generation, async (tx, drvm, before) => {
+    const lease = await this.#change(actor, reference, generation, async (tx, drvm, before) => {
       if (!before) throw noLease(drvm.name);
       if (before.extensions >= MAX_EXTENSIONS) {
         throw new DrvsError(
@@ -102,23 +108,16 @@ export class LeasesService {
         data: { by: actorLabel(actor), until: endsAt.toISOString() },
       };
     });
+    return lease!;
   }
 
   /** It may then be had without end. */
   async remove(actor: Actor, reference: string, generation: number | null): Promise<void> {
-    requirePermission(actor, 'drvm:write');
-    await this.database.as(actor, async (tx) => {
-      const drvm = await findDrvm(tx, reference);
-      await lockUnlessDeleted(tx, drvm);
-      const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
+    await this.#change(actor, reference, generation, async (tx, drvm, before) => {
       if (!before) throw noLease(drvm.name);
-      requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
       await leaseRepository.remove(tx, drvm.id);
-      await this.#record(tx, actor, drvm, {
-        kind: 'lease.removed',
-        text: `removed the lease of ${drvm.name}: the DRVM no longer expires`,
-        data: { by: actorLabel(actor) },
-      });
+      const text = `removed the lease of ${drvm.name}: the DRVM no longer expires`;
+      return { kind: 'lease.removed', text, data: { by: actorLabel(actor) } };
     });
   }
 
@@ -127,31 +126,25 @@ export class LeasesService {
     reference: string,
     generation: number | null,
     change: (tx: Transaction, drvm: DrvmRow, before: Lease | null) => Promise<EventWords>,
-  ): Promise<LeaseView> {
+  ): Promise<LeaseView | null> {
     requirePermission(actor, 'drvm:write');
     return this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
       await lockUnlessDeleted(tx, drvm);
       const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
       if (before) requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
-      await this.#record(tx, actor, drvm, await change(tx, drvm, before));
-      return leaseViewOf(await tx.lease.findUniqueOrThrow({ where: { drvmId: drvm.id } }), drvm);
+      const words = await change(tx, drvm, before);
+      await recordEvent(tx, { ...words, ...aboutDrvm(drvm), text: `${actorLabel(actor)} ${words.text}` });
+      await this.audit.append(tx, actor, words.kind, `drvm/${drvm.name}`, drvm.tenantId, {});
+      const after = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
+      return after && leaseViewOf(after, drvm);
     });
-  }
-
-  async #record(tx: Transaction, actor: Actor, drvm: DrvmRow, words: EventWords): Promise<void> {
-    await recordEvent(tx, {
-      ...words,
-      ...aboutDrvm(drvm),
-      text: `${actorLabel(actor)} ${words.text}`,
-    });
-    await this.audit.append(tx, actor, words.kind, `drvm/${drvm.name}`, drvm.tenantId, {});
   }
 }
 
 /** A change of the lease would seem to save a DRVM whose deletion has begun. */
 async function lockUnlessDeleted(tx: Transaction, { id, name }: DrvmRow): Promise<void> {
-  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+  await lockDrvm(tx, id);
   if ((await tx.operation.count({ where: { drvmId: id, kind: 'drvm.delete', endedAt: null } })) === 0) return;
   throw new DrvsError('StateConflict', msg`${name} is being deleted`, { hint: 'See `drvs backup list`.' });
 }

@@ -11,6 +11,7 @@ import type { Prisma } from '../../gen/client.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import { acceptedView, type OperationRows } from '../../operations/operation-view.js';
+import { toJson } from '../../platform/database/database.js';
 import { newId } from '../../platform/database/new-id.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import { noImage } from '../model/drvm-image.js';
@@ -196,49 +197,27 @@ export class Creation {
     }
     const createdAt = new Date(response.createdAtMs);
     const slicesOf = Map.groupBy(response.slices, ({ drvmId }) => drvmId);
-    return this.drvms.map(
-      ({
-        id,
-        name,
-        owner,
-        dvos,
-        image,
-        replicas,
-        onDemand,
-        replicate,
-        detail,
-        request,
-        slices: chosen,
-        operation,
-      }) => {
-        const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
-        const slices = (slicesOf.get(id) ?? []).map((slice) => ({
-          ...slice,
-          node: { name: nameOf.get(slice.nodeId) ?? '' },
-          isInStep: false,
-        }));
-        return {
-          operation: acceptedView(operation, createdAt),
-          drvm: drvmViewOf({
-            ...INITIAL_COLUMNS,
-            id,
-            name,
-            dvos,
-            image,
-            replicas,
-            onDemand,
-            replicate,
-            detail,
-            createdAt,
-            request: request as Prisma.JsonObject,
-            tenant: this.tenant,
-            owner: owner ?? null,
-            isPrivate: request.ownerId !== undefined,
-            slices,
-          }),
-        };
-      },
-    );
+    return this.drvms.map(({ owner = null, request, slices: chosen, operation, ...drvm }) => {
+      const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
+      const slices = (slicesOf.get(drvm.id) ?? []).map((slice) => ({
+        ...slice,
+        node: { name: nameOf.get(slice.nodeId) ?? '' },
+        isInStep: false,
+      }));
+      return {
+        operation: acceptedView(operation, createdAt),
+        drvm: drvmViewOf({
+          ...INITIAL_COLUMNS,
+          ...drvm,
+          createdAt,
+          request: request as Prisma.JsonObject,
+          tenant: this.tenant,
+          owner,
+          isPrivate: request.ownerId !== undefined,
+          slices,
+        }),
+      };
+    });
   }
 }
 
@@ -269,6 +248,6 @@ function requestColumn(request: PlacementRequest): Prisma.InputJsonObject {
     policy,
     exclusive,
     nodes: nodes === null ? null : typeof nodes === 'number' ? nodes : [...nodes],
-    ...(JSON.parse(JSON.stringify({ ceiling, require, forbid, tolerate, spreadOver })) as object),
+    ...toJson({ ceiling, require, forbid, tolerate, spreadOver }),
   };
 }

@@ -1,9 +1,11 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
-import { type Named } from '../../identity/users/department-users.js';
-import { NewDrvm, type SettledDrvm } from '../placement/drvm-request.js';
-import { takeFrom } from '../placement/on-demand.js';
+import type { Named } from '../../identity/users/department-users.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { seesWholeCluster } from '../../platform/access/permissions.js';
+import { NewDrvm, type SettledDrvm, withoutNodes } from '../placement/drvm-request.js';
+import { occupy, placeNew } from '../placement/on-demand.js';
 import type { BackupWork } from './backup-work.js';
 
 /** DRVMs created together at most: about half a second of the ledger. */
@@ -46,36 +48,43 @@ export type PlacedMember = BatchMember & { plan: PlacementPlan };
  * @throws what `place` throws, with which of them it was
  */
 export function placeAll(
+  actor: Actor,
   members: readonly BatchMember[],
   snapshot: readonly NodeSnapshot[],
-  place: (member: BatchMember, snapshot: readonly NodeSnapshot[]) => PlacementPlan,
 ): PlacedMember[] {
-  const nodes = snapshot.map((node) => ({ ...node, free: { ...node.free } }));
-  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const nodes = snapshot.map((node) => ({ ...node }));
   return members.map((member, nth) => {
     let plan: PlacementPlan;
     try {
-      plan = place(member, nodes);
+      plan = placeFor(actor, member, nodes);
     } catch (error) {
-      const {
+      const { code, details, texts } = DrvsError.from(error);
+      throw new DrvsError(
         code,
-        details,
-        texts: { message, hint },
-      } = DrvsError.from(error);
-      throw new DrvsError(code, msg`${member.input.name} (${nth + 1} of ${members.length}): ${message}`, {
-        field: `drvms.${nth}`,
-        hint: hint ?? undefined,
-        details,
-        cause: error,
-      });
+        msg`${member.input.name} (${nth + 1} of ${members.length}): ${texts.message}`,
+        {
+          field: `drvms.${nth}`,
+          hint: texts.hint,
+          details,
+          cause: error,
+        },
+      );
     }
-    for (const { nodeId, amounts, exclusive } of plan.slices) {
-      const node = byId.get(nodeId);
-      if (!node) continue;
-      node.free = takeFrom(node, member.input, amounts);
-      node.slices++;
-      node.isExclusive ||= exclusive;
-    }
+    occupy(nodes, plan, member.input);
     return { ...member, plan };
   });
+}
+
+/** Places a new DRVM. A refusal names nodes only to those who see the whole cluster. */
+export function placeFor(
+  actor: Actor,
+  { input, request }: BatchMember,
+  snapshot: readonly NodeSnapshot[],
+): PlacementPlan {
+  try {
+    return placeNew(input, request, snapshot);
+  } catch (error) {
+    if (error instanceof DrvsError && !seesWholeCluster(actor)) throw withoutNodes(error);
+    throw error;
+  }
 }

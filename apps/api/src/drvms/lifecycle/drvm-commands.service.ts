@@ -11,7 +11,7 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { administersDrvms, requireAccess } from '../../platform/grants/drvm-access.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, findLockedDrvm, onDrvm } from '../model/drvm-view.js';
 import { requireImageNode } from '../model/image-node.js';
 import { isReplicated } from '../model/protection.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
@@ -63,9 +63,7 @@ export class DrvmCommandsService {
       where: { drvmId: drvm.id, kind: 'drvm.stop', endedAt: null },
     });
     const operation = underWay?.id ?? (await this.#accept(actor, drvm.id, generation, 'drvm.stop', {}));
-    await this.database.system((tx) =>
-      this.audit.append(tx, actor, 'drvm.stop', `drvm/${drvm.name}`, drvm.tenantId, { operation, force }),
-    );
+    await this.audit.record(actor, 'drvm.stop', `drvm/${drvm.name}`, drvm.tenantId, { operation, force });
     await skipShutdown(this.links, drvm);
     return this.operations.show(actor, operation);
   }
@@ -154,9 +152,7 @@ export class DrvmCommandsService {
     confirm?: (tx: Transaction) => Promise<void>,
   ): Promise<string> {
     const accepting = this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-      const drvm = await findDrvm(tx, id);
-      requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+      const drvm = await findLockedDrvm(tx, id, generation);
       await requireNothingUnderWay(tx, drvm.id, null);
       await confirm?.(tx);
       if (kind === 'drvm.suspend') requireSuspendable(drvm);

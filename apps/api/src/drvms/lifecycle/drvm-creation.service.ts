@@ -6,8 +6,9 @@ import {
   type OperationView,
   type PlanView,
 } from '@drvs/contracts';
-import { isEligible, type NodeSnapshot, type PlacementPlan, type PlacementRequest } from '@drvs/policy';
+import { isEligible, type PlacementPlan, type PlacementRequest } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
+import { lockInventories } from '../../cluster/nodes/inventory.repository.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { requirePersonalQuota } from '../../identity/tenants/personal-quota.js';
@@ -44,11 +45,10 @@ import {
   planViewOf,
   type SettledDrvm,
   tenantAsked,
-  withoutNodes,
 } from '../placement/drvm-request.js';
 import { withHostNotes } from '../placement/host-notes.js';
 import { leaseColumns } from '../placement/lease-request.js';
-import { chargeOf, placeNew, requireQuotaToStart, withoutLoad } from '../placement/on-demand.js';
+import { chargeOf, requireQuotaToStart, withoutLoad } from '../placement/on-demand.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import { leaseRepository } from '../repositories/lease.repository.js';
@@ -62,7 +62,7 @@ import {
   nameTaken,
   PlanOvertaken,
 } from './creation.js';
-import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
+import { type BatchMember, type NewDrvms, type PlacedMember, placeAll, placeFor } from './drvm-batch.js';
 
 /** Plans made without locks that may be overtaken by others; after these one is made under the lock of the ledger. */
 const OPTIMISTIC_PLANS = 2;
@@ -154,8 +154,8 @@ export class DrvmCreationService {
         if (!administersDrvms(actor)) await requirePersonalQuota(tx, tenant.id, owner!.id, request.total);
         await this.#requireQuota(tx, tenant.id, [{ input, request }]);
         await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
-        const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
-        const plan = place(actor, { input, request }, snapshot);
+        const snapshot = await clusterSnapshot(tx, undefined, deviceTypesOf(request));
+        const plan = placeFor(actor, { input, request }, snapshot);
         return {
           ...planViewOf(plan, input, snapshot, seesWholeCluster(actor)),
           ...warningsField(asked, site),
@@ -238,7 +238,7 @@ export class DrvmCreationService {
       planned = await claimedPlan(this.database, tenant.id, input, request);
     } else if (!underLock) {
       seen = await this.#snapshotFor(this.database.unrestricted, request, affinities);
-      planned = place(actor, member, seen);
+      planned = placeFor(actor, member, seen);
     }
     const creationOf = (plan: PlacementPlan) => this.#creation(actor, tenant, [{ ...member, plan }]);
     const namesOf = ({ slices }: PlacementPlan) => ({
@@ -364,8 +364,6 @@ export class DrvmCreationService {
     members: readonly BatchMember[],
     underLock: boolean,
   ): Promise<Created[]> {
-    const placeEach = (member: BatchMember, snapshot: readonly NodeSnapshot[]) =>
-      place(actor, member, snapshot);
     const total = sumAmounts(members.map(({ request }) => request.total));
     const names = {
       label: actorLabel(actor),
@@ -374,16 +372,16 @@ export class DrvmCreationService {
       details: auditDetails(actor, { drvms: members.map(({ input }) => input.name), total: { ...total } }),
     };
     if (!underLock && !members.some(({ input }) => input.onDemand)) {
-      const seen = await clusterSnapshot(this.database.unrestricted, undefined, Date.now(), [], []);
-      const creation = this.#creation(actor, tenant, placeAll(members, seen, placeEach));
+      const seen = await clusterSnapshot(this.database.unrestricted, undefined, [], []);
+      const creation = this.#creation(actor, tenant, placeAll(actor, members, seen));
       return this.#write(creation, seen, NO_AFFINITIES, names);
     }
     return this.database.system(async (tx) => {
       await lockTenant(tx, tenant.id);
       await this.#requireQuota(tx, tenant.id, members);
-      await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
-      const seen = await clusterSnapshot(tx, undefined, Date.now(), [], []);
-      const creation = this.#creation(actor, tenant, placeAll(members, seen, placeEach));
+      await lockInventories(tx);
+      const seen = await clusterSnapshot(tx, undefined, [], []);
+      const creation = this.#creation(actor, tenant, placeAll(actor, members, seen));
       return this.#writeIn(tx, creation, seen, NO_AFFINITIES, names);
     });
   }
@@ -422,7 +420,7 @@ export class DrvmCreationService {
     const only =
       Array.isArray(request.nodes) && !isOfAll ? { names: request.nodes as readonly string[] } : undefined;
     const about = [...affinities.together, ...affinities.apart];
-    return clusterSnapshot(tx, only, Date.now(), deviceTypesOf(request), about);
+    return clusterSnapshot(tx, only, deviceTypesOf(request), about);
   }
 
   /** Nobody else can give or free anything until this transaction ends; all take these locks in the same order. */
@@ -432,8 +430,8 @@ export class DrvmCreationService {
     member: BatchMember,
     affinities: Affinities,
   ): Promise<PlacementPlan> {
-    await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
-    return place(actor, member, await this.#snapshotFor(tx, member.request, affinities, true));
+    await lockInventories(tx);
+    return placeFor(actor, member, await this.#snapshotFor(tx, member.request, affinities, true));
   }
 }
 
@@ -443,32 +441,14 @@ function jsonOf(creation: Creation, [seen, affinities, names]: WhatWasSeen): str
   return creation.toJson(seen, Date.now() - NODE_DOWN_AFTER_MS, affinities, names);
 }
 
-/** Plans for the actor: a refusal reveals to a tenant nothing about nodes that it may not see. */
-function place(
-  actor: Actor,
-  { input, request }: BatchMember,
-  snapshot: readonly NodeSnapshot[],
-): PlacementPlan {
-  try {
-    return placeNew(input, request, snapshot);
-  } catch (error) {
-    if (error instanceof DrvsError && !seesWholeCluster(actor)) throw withoutNodes(error);
-    throw error;
-  }
-}
-
-function inNodeOrder(plan: PlacementPlan): PlacementPlan['slices'] {
-  return [...plan.slices].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
-}
-
 /** Locks the inventories of the plan's nodes and reads them again. @returns them as they are now. @throws PlanOvertaken */
 async function requireStillFree(
   tx: Transaction,
   plan: PlacementPlan,
   { input, request }: BatchMember,
 ): Promise<ChecksummedNode[]> {
-  const ids = inNodeOrder(plan).map(({ nodeId }) => nodeId);
-  await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ANY(${ids}::uuid[]) ORDER BY node_id, class FOR UPDATE`;
+  const ids = plan.slices.map(({ nodeId }) => nodeId);
+  await lockInventories(tx, ids);
   const nodes = await clusterSnapshot(tx, ids);
   const now = new Map(nodes.map((node) => [node.id, input.onDemand ? withoutLoad(node) : node]));
   for (const { nodeId, amounts, exclusive } of plan.slices) {

@@ -4,7 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { type DrvmRow, findDrvm, isUp } from '../model/drvm-view.js';
+import { CHANGING_DRVM, type DrvmRow, findDrvm, isUp } from '../model/drvm-view.js';
 import { DrvmCommandsService } from './drvm-commands.service.js';
 import { startLine } from './start-line.js';
 
@@ -91,10 +91,7 @@ export class FirstUse {
 
   async #underWay(drvmId: string): Promise<string | undefined> {
     const { operation, sliceChange } = this.database.unrestricted;
-    const own = await operation.findFirst({
-      where: { drvmId, state: { in: ['queued', 'running'] }, kind: { startsWith: 'drvm.' } },
-      select: { id: true },
-    });
+    const own = await operation.findFirst({ where: { drvmId, ...CHANGING_DRVM }, select: { id: true } });
     if (own) return own.id;
     const change = await sliceChange.findFirst({ where: { drvmId, endedAt: null }, select: { id: true } });
     if (!change) return undefined;

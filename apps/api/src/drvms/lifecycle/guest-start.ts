@@ -11,33 +11,23 @@ import { drvmRepository } from '../repositories/drvm.repository.js';
 const BOOT_TIMEOUT_MS = 120_000;
 
 type Placed = Pick<DrvmRow, 'id' | 'name' | 'dvos' | 'homeIndex'> & {
-  slices: readonly { index: number; nodeId: string; node: { name: string } }[];
+  slices: readonly { index: number; node: { id: string; name: string } }[];
 };
-
-function primaryNodeOf(drvm: Placed): { id: string; name: string } {
-  const { nodeId, node } = primarySliceOf(drvm);
-  return { id: nodeId, name: node.name };
-}
 
 /** @returns their names; none for another kind, or while the primary does not respond */
 export async function listOffGuests(links: AgentLinks, drvm: Placed): Promise<string[]> {
   if (vmSpecOf(drvm) === undefined) return [];
   const reply = await links
-    .callContainer(primaryNodeOf(drvm), drvm.id, 'guest.list', {})
+    .callContainer(primarySliceOf(drvm).node, drvm.id, 'guest.list', {})
     .catch(() => undefined);
   return reply?.result.filter(({ state }) => state === 'off').map(({ name }) => name) ?? [];
 }
 
 export async function bootOffGuests(links: AgentLinks, drvm: Placed, signal: AbortSignal): Promise<void> {
+  const { node } = primarySliceOf(drvm);
   const options = { signal, timeoutMs: BOOT_TIMEOUT_MS };
   for (const guest of await listOffGuests(links, drvm))
-    await links.callContainer(
-      primaryNodeOf(drvm),
-      drvm.id,
-      'guest.control',
-      { guest, action: 'restart' },
-      options,
-    );
+    await links.callContainer(node, drvm.id, 'guest.control', { guest, action: 'restart' }, options);
 }
 
 /** Records the CPU flags that all nodes with KVM offer, those that are off included. No guest of the DRVM may be running or saved. */

@@ -34,9 +34,8 @@ export async function guestStopParams(
 
 /** The primary may have stopped already, or be down. The stop then continues as an ordinary one. */
 export async function skipShutdown(links: AgentLinks, drvm: DrvmRow): Promise<void> {
-  const { nodeId: id, node } = primarySliceOf(drvm);
   await links
-    .callContainer({ id, name: node.name }, drvm.id, 'guest.skipShutdown', {}, { timeoutMs: RESPONSE_MS })
+    .callContainer(primarySliceOf(drvm).node, drvm.id, 'guest.skipShutdown', {}, { timeoutMs: RESPONSE_MS })
     .catch((error: Error) =>
       new Logger('Operations').warn(`forcing the stop of ${drvm.name}: ${error.message}`),
     );

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { type OperationKind } from '@drvs/contracts';
+import type { OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';

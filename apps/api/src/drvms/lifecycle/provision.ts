@@ -18,8 +18,10 @@ export async function provision(
   if (kind !== 'drvm.create' || !spec.storageOnly || !hasOfflineFiles(spec.dvos) || !slice || other)
     return false;
   try {
-    const agent = await links.reach(slice.nodeId, slice.nodeName);
-    await agent.call('drvm.provision', spec, { signal, timeoutMs });
+    await links.call({ id: slice.nodeId, name: slice.nodeName }, 'drvm.provision', spec, {
+      signal,
+      timeoutMs,
+    });
     return true;
   } catch {
     // The start waits for an agent that is away, and reports any lasting cause.

@@ -9,7 +9,7 @@ import {
 } from '@drvs/contracts';
 import { fairOrder, type PlacementRefusal, type WaitingDemand } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
-import type { Prisma, WaitingRequest } from '../../gen/client.js';
+import type { WaitingRequest } from '../../gen/client.js';
 import { isActive } from '../../identity/auth/account-state.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { clusterTotals } from '../../identity/tenants/cluster-totals.js';
@@ -22,7 +22,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { isId } from '../../platform/http/reference.js';
@@ -104,8 +104,7 @@ export class QueueService extends RecurringService {
         take: 1_000,
       }),
     );
-    const order = (await this.#inOrder(await this.#waiting())).map(({ id }) => id);
-    const views = await this.#views(rows, order);
+    const views = await this.#views(rows);
     return views.sort(
       (a, b) => (a.position ?? Number.POSITIVE_INFINITY) - (b.position ?? Number.POSITIVE_INFINITY) || 0,
     );
@@ -117,15 +116,14 @@ export class QueueService extends RecurringService {
       ? await this.database.as(actor, (tx) => tx.waitingRequest.findUnique({ where: { id } }))
       : null;
     if (!row) throw noSuch(id);
-    const order = (await this.#inOrder(await this.#waiting())).map((each) => each.id);
-    return (await this.#views([row], order))[0] as WaitingView;
+    return (await this.#views([row]))[0] as WaitingView;
   }
 
   async cancel(actor: Actor, id: string): Promise<WaitingView> {
     requirePermission(actor, 'drvm:write');
     const before = await this.show(actor, id);
-    const count = await this.database.as(actor, async (tx) => {
-      const done = await tx.waitingRequest.updateMany({
+    const isCancelled = await this.database.as(actor, async (tx) => {
+      const [row] = await tx.waitingRequest.updateManyAndReturn({
         where: { id: before.id, state: 'waiting' },
         data: {
           state: 'cancelled',
@@ -133,13 +131,11 @@ export class QueueService extends RecurringService {
           ...reasonColumns(msg`cancelled by ${actorLabel(actor)}`),
         },
       });
-      if (done.count > 0) {
-        const row = await tx.waitingRequest.findUniqueOrThrow({ where: { id: before.id } });
+      if (row)
         await this.audit.append(tx, actor, 'queue.cancel', `drvm/${row.name}`, row.tenantId, { request: id });
-      }
-      return done.count;
+      return row !== undefined;
     });
-    if (count === 0) {
+    if (!isCancelled) {
       throw new DrvsError(
         'StateConflict',
         msg`the request for ${before.name} is ${before.state}: it is no longer queued`,
@@ -183,18 +179,13 @@ export class QueueService extends RecurringService {
             },
           );
         }
-        const taken = await tx.drvm.findUnique({
-          where: { tenantId_name: { tenantId: tenant.id, name: input.name } },
-          select: { id: true },
-        });
-        if (taken) throw nameWaits(tenant.name, input.name);
+        if (await tx.drvm.count({ where: { tenantId: tenant.id, name: input.name } }))
+          throw nameWaits(tenant.name, input.name);
         const row = await tx.waitingRequest.create({
           data: {
             tenantId: tenant.id,
             name: input.name,
-            input: JSON.parse(
-              JSON.stringify({ ...input, tenant: tenant.name, owner: owner?.id }),
-            ) as Prisma.InputJsonObject,
+            input: toJson({ ...input, tenant: tenant.name, owner: owner?.id }),
             actor: { ...actor },
             requestedBy: actorLabel(actor),
             notBefore,
@@ -392,7 +383,8 @@ export class QueueService extends RecurringService {
     return fairOrder(demands, holders, await clusterTotals(tx)).map(({ row }) => row);
   }
 
-  async #views(rows: readonly WaitingRequest[], order: readonly string[]): Promise<WaitingView[]> {
+  async #views(rows: readonly WaitingRequest[]): Promise<WaitingView[]> {
+    const order = (await this.#inOrder(await this.#waiting())).map(({ id }) => id);
     const { unrestricted: tx } = this.database;
     const tenants = await tx.tenant.findMany({
       where: { id: { in: rows.map(({ tenantId }) => tenantId) } },

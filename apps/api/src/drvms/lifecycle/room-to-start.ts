@@ -3,6 +3,7 @@
 import { DrvsError, msg, NO_RESOURCES } from '@drvs/contracts';
 import { isEligible, type NodeSnapshot } from '@drvs/policy';
 import { z } from 'zod';
+import { lockInventories } from '../../cluster/nodes/inventory.repository.js';
 import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
@@ -10,6 +11,7 @@ import type { Database, Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { blocksStart } from '../../platform/resources/parking.js';
+import { lockDrvm } from '../model/drvm-view.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { rulesOf } from '../placement/placement-writes.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
@@ -40,7 +42,7 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
   const released = drvm.slices.filter(({ isReleased }) => isReleased);
   if (released.length === 0) return [];
   await lockTenant(tx, drvm.tenantId);
-  await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
+  await lockInventories(tx);
   await requireQuotaFor(tx, drvm, released);
   const nodes = await withoutLentMemory(tx, await clusterSnapshot(tx));
   const rules = await rulesOf(tx, drvm);
@@ -93,7 +95,7 @@ export async function makeRoom(
   await changes.rollBackOpen(options);
   for (let lost = 0; ;) {
     const move = await database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      await lockDrvm(tx, drvmId);
       const [first] = await movesToStart(tx, drvmId);
       if (!first) await drvmRepository.revise(tx, drvmId, { wantedState: 'running' });
       return first;
@@ -137,12 +139,8 @@ async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: S
   try {
     requireQuota(tenant.name, quota, used, { ...NO_RESOURCES, cpuMilli, memoryMiB });
   } catch (error) {
-    const {
-      code,
-      details,
-      texts: { message },
-    } = DrvsError.from(error);
-    throw new DrvsError(code, msg`${drvm.name} cannot start now: ${message}`, {
+    const { code, details, texts } = DrvsError.from(error);
+    throw new DrvsError(code, msg`${drvm.name} cannot start now: ${texts.message}`, {
       hint: 'Try again when another DRVM of the department has stopped, or have the quota raised.',
       details: { ...details, reason: 'start', drvm: drvm.name },
     });

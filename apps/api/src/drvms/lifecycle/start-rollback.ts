@@ -109,9 +109,8 @@ export class StartRollback {
 
   /** @throws DrvsError unless the primary runs programs: one that has an image refuses */
   async #processes({ drvmId }: OperationContext, signal: AbortSignal): Promise<ProcessRow[]> {
-    const { nodeId: id, node } = primarySliceOf(await this.slices.drvm(drvmId));
+    const { node } = primarySliceOf(await this.slices.drvm(drvmId));
     const options = { timeoutMs: UNDO_MS, signal };
-    return (await this.links.callContainer({ id, name: node.name }, drvmId, 'process.list', {}, options))
-      .result;
+    return (await this.links.callContainer(node, drvmId, 'process.list', {}, options)).result;
   }
 }

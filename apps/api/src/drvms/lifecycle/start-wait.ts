@@ -11,7 +11,7 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
-import { type PlannedSlice } from '../../operations/operation-plan.js';
+import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { Database } from '../../platform/database/database.js';
@@ -83,13 +83,9 @@ export class StartWait {
     const { drvmId } = context;
     if (isLeftOut(context, slice.index)) return null;
     try {
-      const agent = await this.links.reach(slice.nodeId, slice.nodeName);
-      const { result } = await agent.callContainer(
-        drvmId,
-        'container.status',
-        {},
-        { timeoutMs: STATUS_TIMEOUT_MS, signal },
-      );
+      const node = { id: slice.nodeId, name: slice.nodeName };
+      const options = { timeoutMs: STATUS_TIMEOUT_MS, signal };
+      const { result } = await this.links.callContainer(node, drvmId, 'container.status', {}, options);
       if (result.storage?.isLost) {
         const { name, dvos } = await this.slices.drvm(drvmId);
         throw new DrvsError('StorageLost', msg`${name} cannot start: ${result.detail}`, {

@@ -1,6 +1,10 @@
+import type { DrvmAccess } from '@drvs/contracts';
 import { DrvsError, msg } from '@drvs/contracts';
-import type { Drvm, Node, Slice, Tenant } from '../../gen/client.js';
-import type { Transaction } from '../../platform/database/database.js';
+import type { Drvm, Node, Prisma, Slice, Tenant } from '../../gen/client.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { requireAccess } from '../../platform/grants/drvm-access.js';
+import { requireGeneration } from '../../platform/http/etag.js';
 import { byTenantReference } from '../../platform/http/reference.js';
 
 export const WITH_SLICES = {
@@ -60,3 +64,44 @@ async function notFound(tx: Transaction, reference: string): Promise<DrvsError> 
 /** Also one that should run and has failed: a start would not help, and the call reports why. */
 export const isUp = ({ state, wantedState }: DrvmRow): boolean =>
   wantedState === 'running' && state !== 'stopped' && state !== 'creating';
+
+/** The unfinished operations of which a DRVM has only one at a time. */
+export const CHANGING_DRVM = {
+  state: { in: ['queued', 'running'] },
+  kind: { startsWith: 'drvm.' },
+} satisfies Prisma.OperationWhereInput;
+
+/** Serializes the changes of a DRVM. `NO KEY UPDATE` lets rows that refer to it be inserted meanwhile. */
+export async function lockDrvm(
+  tx: Transaction,
+  id: string,
+  mode: 'UPDATE' | 'NO KEY UPDATE' = 'UPDATE',
+): Promise<void> {
+  await tx.$queryRawUnsafe(`SELECT 1 FROM drvm WHERE id = $1::uuid FOR ${mode}`, id);
+}
+
+/** Locks a DRVM and reads it. @param generation the one that the caller has read, if it sent one */
+export async function findLockedDrvm(
+  tx: Transaction,
+  id: string,
+  generation: number | null = null,
+): Promise<DrvmRow> {
+  await lockDrvm(tx, id);
+  const drvm = await findDrvm(tx, id);
+  requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+  return drvm;
+}
+
+/** The DRVM, if the actor has this access to it. */
+export function findAccessibleDrvm(
+  database: Database,
+  actor: Actor,
+  reference: string,
+  needed: DrvmAccess,
+): Promise<DrvmRow> {
+  return database.as(actor, async (tx) => {
+    const drvm = await findDrvm(tx, reference);
+    await requireAccess(tx, actor, drvm, needed);
+    return drvm;
+  });
+}

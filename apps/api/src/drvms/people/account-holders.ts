@@ -1,5 +1,5 @@
-import { DrvsError } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { isId } from '../../platform/http/reference.js';
 import { peopleSettingsOf } from '../access/drvm-people.js';
 import type { AgentsService } from '../agent-channel/agents.service.js';
@@ -22,12 +22,7 @@ export async function accountHolders(
     const users = await tx.user.findMany({ where: { tenantId: drvm.tenantId, [column]: { in: names } } });
     return new Map(users.map((user) => [user.id, user[column]!]));
   }
-  try {
-    const { result } = await agents.containerCall(drvmId, 'primary', 'account.list', {});
-    const held = result.filter(({ name, personId }) => names.includes(name) && isId(personId ?? ''));
-    return new Map(held.map(({ name, personId }) => [personId!, name]));
-  } catch (error) {
-    if (error instanceof DrvsError) return new Map();
-    throw error;
-  }
+  const reply = await agents.containerCall(drvmId, 'primary', 'account.list', {}).catch(fallback(null));
+  const held = reply?.result.filter(({ name, personId }) => names.includes(name) && isId(personId ?? ''));
+  return new Map(held?.map(({ name, personId }) => [personId!, name]));
 }

@@ -21,7 +21,7 @@ import { Database, Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
 import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../access/drvm-people.js';
 import { TOKEN_PREFIX } from '../access/person.js';
-import { DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { DrvmRow, findDrvm, findLockedDrvm, onDrvm } from '../model/drvm-view.js';
 import { PoolFiles } from '../pool/pool-files.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { drvmViewOf } from '../repositories/drvm.repository.js';
@@ -58,8 +58,7 @@ export class AccountsService {
     const moveFiles = await this.poolFiles.conversionOf(found, heir);
     const store = (accounts: 'personal' | 'shared'): Promise<DrvmView> =>
       this.database.system(async (tx) => {
-        await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-        const drvm = await findDrvm(tx, id);
+        const drvm = await findLockedDrvm(tx, id);
         if ((peopleSettingsOf(drvm.request).accounts ?? 'shared') === accounts)
           throw new DrvsError('StateConflict', msg`${name} is being converted already`);
         await requireAccounts(tx, actor, { dvos, accounts, nodes: drvm.slices.map(({ node }) => node.name) });
@@ -93,13 +92,8 @@ export class AccountsService {
     const drvm = await this.primary.find(actor, reference, 'manage');
     requireFeature(drvm.dvos, 'slurmJobs');
     const personId = action === 'retire' ? null : await this.#userNamed(name, drvm);
-    const { result } = await this.audit.around(
-      actor,
-      `account.${action}`,
-      `drvm/${drvm.name}`,
-      drvm.tenantId,
-      { name },
-      () => this.primary.call(drvm, 'account.reassign', { name, personId }),
+    const { result } = await this.audit.around(actor, `account.${action}`, onDrvm(drvm), { name }, () =>
+      this.primary.call(drvm, 'account.reassign', { name, personId }),
     );
     return (await this.#viewsOf(drvm, [result]))[0]!;
   }
@@ -114,13 +108,8 @@ export class AccountsService {
     requirePermission(actor, 'process:write');
     const drvm = await this.primary.find(actor, reference, 'manage');
     requireDiskLimits(drvm);
-    const { result } = await this.audit.around(
-      actor,
-      'account.limit',
-      `drvm/${drvm.name}`,
-      drvm.tenantId,
-      { name, limitMiB },
-      () => this.primary.call(drvm, 'account.limitDisk', { name, limitMiB }),
+    const { result } = await this.audit.around(actor, 'account.limit', onDrvm(drvm), { name, limitMiB }, () =>
+      this.primary.call(drvm, 'account.limitDisk', { name, limitMiB }),
     );
     return (await this.#viewsOf(drvm, [result]))[0]!;
   }

@@ -1,10 +1,4 @@
-import {
-  type CandidatesView,
-  type CandidateView,
-  DrvsError,
-  type ExplanationView,
-  msg,
-} from '@drvs/contracts';
+import { type CandidatesView, type CandidateView, DrvsError, ExplanationView, msg } from '@drvs/contracts';
 import {
   type CandidateSet,
   listCandidates,
@@ -14,21 +8,21 @@ import {
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { Prisma, Tenant } from '../../gen/client.js';
+import type { Tenant } from '../../gen/client.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { findTenant, quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, toJson } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
 import { toAmounts } from '../../platform/resources/amounts.js';
 import { SiteService } from '../../platform/settings/site.service.js';
 import { offerOf } from './candidate-store.js';
 import { clusterSnapshot } from './cluster-snapshot.js';
 import { withDefaults } from './drvm-defaults.js';
-import { NewDrvm, placementRequestOf, type SettledDrvm, tenantAsked } from './drvm-request.js';
+import { countByRule, NewDrvm, placementRequestOf, type SettledDrvm, tenantAsked } from './drvm-request.js';
 import { chargeOf, requireQuotaToStart, withoutLoad } from './on-demand.js';
 import { devicesAsked } from './placement-terms.js';
 import { resolveAffinities } from './placement-writes.js';
@@ -75,22 +69,20 @@ export class CandidatesService {
       return tx.candidate.createManyAndReturn({
         data: found.candidates.map((set) => ({
           tenantId: tenant.id,
-          request: input as unknown as Prisma.InputJsonObject,
-          offer: set as unknown as Prisma.InputJsonObject,
+          request: toJson(input),
+          offer: toJson(set),
           requestedBy: actorLabel(actor),
           expiresAt,
         })),
       });
     });
-    const counts = new Map<string, number>();
-    for (const { rule } of found.rejected) counts.set(rule, (counts.get(rule) ?? 0) + 1);
     return {
       tenant: tenant.name,
       seed,
       snapshot: new Date(now).toISOString(),
       expiresAt: expiresAt.toISOString(),
       candidates: rows.map((row, place) => candidateViewOf(row.id, place + 1, offerOf(row))),
-      rules: [...counts].map(([rule, nodes]) => ({ rule, nodes })),
+      rules: countByRule(found.rejected).map(([rule, nodes]) => ({ rule, nodes })),
     };
   }
 
@@ -125,12 +117,7 @@ export class CandidatesService {
     const isNever = quota.some((each) => each.requested > each.quota);
     const base = {
       verdict: overQuota ? (isNever ? ('never' as const) : ('not-now' as const)) : ('now' as const),
-      quota: quota.map(({ class: name, quota: limit, used, requested }) => ({
-        class: name,
-        quota: limit,
-        used,
-        requested,
-      })),
+      quota: ExplanationView.shape.quota.parse(quota),
       short: [],
       rules: [],
       nearest: null,
@@ -155,17 +142,9 @@ export class CandidatesService {
         message: [...summary, error.message].join('; '),
         hint: [overQuota?.hint, error.hint].filter((hint) => hint !== undefined).join(' ') || null,
         short: [
-          ...refusal.short.map(({ class: name, requested, available }) => ({
-            class: name,
-            requested,
-            available,
-          })),
-          ...refusal.shortDevices.map(({ type, requested, available }) => ({
-            class: type,
-            requested,
-            available,
-          })),
-        ],
+          ...refusal.short,
+          ...refusal.shortDevices.map(({ type, ...device }) => ({ ...device, class: type })),
+        ].map(({ class: name, requested, available }) => ({ class: name, requested, available })),
         rules: refusal.rules,
         nearest: nearestView(refusal),
       };
@@ -182,7 +161,7 @@ export class CandidatesService {
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
     const types = (request.devices ?? []).map(({ type }) => type);
-    const snapshot = await clusterSnapshot(this.database.unrestricted, undefined, Date.now(), types);
+    const snapshot = await clusterSnapshot(this.database.unrestricted, undefined, types);
     return { tenant, input, request, snapshot: input.onDemand ? snapshot.map(withoutLoad) : snapshot };
   }
 

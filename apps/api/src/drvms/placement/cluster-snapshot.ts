@@ -1,7 +1,7 @@
 import type { NodeSnapshot } from '@drvs/policy';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
-import type { Inventory, Node } from '../../gen/client.js';
+import type { Node } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 
@@ -19,14 +19,7 @@ type Found = Pick<
 > & {
   lastSeenAtMs: number | null;
   seal: string;
-  inventories: [
-    name: Inventory['class'],
-    total: number,
-    reserved: number,
-    used: number,
-    ratio: number,
-    step: number,
-  ][];
+  inventories: Parameters<typeof ledgerOf>[0];
   slices: number;
   occupied: number;
   isExclusive: boolean;
@@ -50,14 +43,10 @@ export type ChecksummedNode = NodeSnapshot & { seal: string };
 export async function clusterSnapshot(
   tx: Transaction,
   only?: readonly string[] | { names: readonly string[] },
-  now = Date.now(),
   deviceTypes: readonly string[] = [],
   drvmIds: readonly string[] | null = null,
 ): Promise<ChecksummedNode[]> {
-  const isByName = only !== undefined && 'names' in only;
-  const ids = isByName || only === undefined ? null : [...only];
-  const names = isByName ? [...only.names] : null;
-  const about = drvmIds === null ? null : [...drvmIds];
+  const [ids, names] = only && 'names' in only ? [null, only.names] : [only ?? null, null];
   const [found] = await tx.$queryRaw<{ nodes: string }[]>`
     SELECT coalesce(json_agg(json_build_object(
       'id', n.id, 'name', n.name, 'wantedState', n.wanted_state,
@@ -71,12 +60,13 @@ export async function clusterSnapshot(
     ) ORDER BY n.name), '[]')::text AS nodes
     FROM node n
     CROSS JOIN LATERAL (
-      SELECT json_agg(json_build_array(class, total, reserved, used, allocation_ratio, step)) AS rows
+      SELECT json_agg(json_build_object('class', class, 'total', total, 'reserved', reserved, 'used', used,
+                                        'allocationRatio', allocation_ratio, 'step', step)) AS rows
       FROM inventory WHERE node_id = n.id) i
     CROSS JOIN LATERAL (
       SELECT count(*) AS count, count(*) FILTER (WHERE is_home OR processes > 0) AS occupied,
         coalesce(bool_or(exclusive), false) AS is_exclusive,
-        coalesce(array_agg(drvm_id) FILTER (WHERE ${about}::uuid[] IS NULL OR drvm_id = ANY(${about}::uuid[])), '{}')
+        coalesce(array_agg(drvm_id) FILTER (WHERE ${drvmIds}::uuid[] IS NULL OR drvm_id = ANY(${drvmIds}::uuid[])), '{}')
           AS drvm_ids
       FROM slice WHERE node_id = n.id) s
     WHERE (${ids}::uuid[] IS NULL OR n.id = ANY(${ids}::uuid[]))
@@ -91,20 +81,11 @@ export async function clusterSnapshot(
     rows.flatMap(({ foundTraits }) => foundTraits),
   );
   return rows.map((row) => {
-    const { free, given, step } = ledgerOf(
-      row.inventories.map(([name, total, reserved, used, allocationRatio, each]) => ({
-        class: name,
-        total,
-        reserved,
-        used,
-        allocationRatio,
-        step: each,
-      })),
-    );
+    const { free, given, step } = ledgerOf(row.inventories);
     return {
       id: row.id,
       name: row.name,
-      state: nodeState(row, row.occupied, now),
+      state: nodeState(row, row.occupied, Date.now()),
       free,
       capacity: sumAmounts([free, given]),
       step,

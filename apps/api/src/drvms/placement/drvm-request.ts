@@ -172,23 +172,12 @@ export function planViewOf(
     kind: 'drvm.create',
     snapshot: now.toISOString(),
     steps: plan.slices.map(({ nodeId, node, index, amounts, reason, why }) => {
-      const { cpu, memoryMiB, diskGiB, networkMbps } = toAmounts(amounts);
       const before = byId.get(nodeId)?.free;
       const left =
         isForWholeCluster && before
           ? `; ${(before.cpuMilli - amounts.cpuMilli) / 1000} vCPU and ${before.memoryMiB - amounts.memoryMiB} MiB stay free`
           : '';
-      return {
-        action: 'drvm.place',
-        node,
-        index,
-        cpu,
-        memoryMiB,
-        diskGiB,
-        networkMbps,
-        reason: `${reason}${left}`,
-        why,
-      };
+      return { action: 'drvm.place', node, index, ...toAmounts(amounts), reason: `${reason}${left}`, why };
     }),
     ...plannedGuestMemory(asked, plan),
     usableDiskGiB: usableDiskGiB(
@@ -224,10 +213,8 @@ function largestJobOf(dvos: string, { slices }: PlacementPlan): PlanView['larges
   return { cpus: Math.ceil(cpuMilli / 1_000), memoryMiB: memoryMiB - memoryOverheadMiB - KEPT_FROM_JOBS_MIB };
 }
 
-function countByRule(rejected: readonly RejectedNode[]): [RejectionRule, number][] {
-  const counts = new Map<RejectionRule, number>();
-  for (const { rule } of rejected) counts.set(rule, (counts.get(rule) ?? 0) + 1);
-  return [...counts];
+export function countByRule(rejected: readonly RejectedNode[]): [RejectionRule, number][] {
+  return [...Map.groupBy(rejected, ({ rule }) => rule)].map(([rule, nodes]) => [rule, nodes.length]);
 }
 
 /** A refusal without the names of the nodes and what each of them has free. */

@@ -19,18 +19,24 @@ interface Demand {
 export const chargeOf = ({ onDemand }: Demand, amounts: ResourceAmounts): ResourceAmounts =>
   chargedOf({ ...amounts, isReleased: onDemand === true });
 
-/** For planning several DRVMs on one snapshot. It charges the node's pool, and returns what the node has left. */
-export function takeFrom(
-  node: NodeSnapshot,
+/** Changes a snapshot as if the plan were carried out, for planning several DRVMs on it. */
+export function occupy(
+  nodes: readonly NodeSnapshot[],
+  { slices }: PlacementPlan,
   demand: Demand & { dvos: string },
-  amounts: ResourceAmounts,
-): ResourceAmounts {
-  const taken = chargeOf(demand, amounts);
-  if (capabilitiesOf(demand.dvos).pooledFiles) {
-    if (node.pool) node.pool.usedGiB += taken.diskGiB;
-    taken.diskGiB = 0;
+): void {
+  for (const { nodeId, amounts, exclusive, devices = [] } of slices) {
+    const node = nodes.find(({ id }) => id === nodeId)!;
+    const taken = chargeOf(demand, amounts);
+    if (capabilitiesOf(demand.dvos).pooledFiles) {
+      if (node.pool) node.pool.usedGiB += taken.diskGiB;
+      taken.diskGiB = 0;
+    }
+    node.free = eachClass((name) => node.free[name] - taken[name]);
+    node.slices++;
+    node.isExclusive ||= exclusive;
+    for (const device of node.devices ?? []) device.isFree &&= !devices.some(({ id }) => id === device.id);
   }
-  return eachClass((name) => node.free[name] - taken[name]);
 }
 
 /** The node as if nothing ran on it. */

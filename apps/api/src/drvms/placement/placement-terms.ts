@@ -1,5 +1,5 @@
 import { capabilitiesOf, type ResourceAmounts } from '@drvs/contracts';
-import { type HostNeeds, type PlacementRequest } from '@drvs/policy';
+import type { HostNeeds, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
 import { Toleration, Trait } from '../../cluster/nodes/inventory-request.js';
 import { cpuToMilli } from '../../platform/resources/amounts.js';
@@ -66,16 +66,14 @@ export function placementRules(
 ): Partial<PlacementRequest> {
   const { ceiling, require, forbid, tolerate, spreadOver, devices } = terms;
   return {
-    ...(ceiling
-      ? {
-          ceiling: {
-            cpuMilli: ceiling.cpu === undefined ? total.cpuMilli : cpuToMilli(ceiling.cpu),
-            memoryMiB: ceiling.memoryMiB ?? total.memoryMiB,
-            diskGiB: ceiling.diskGiB ?? total.diskGiB,
-            networkMbps: ceiling.networkMbps ?? total.networkMbps,
-          },
-        }
-      : {}),
+    ...(ceiling && {
+      ceiling: {
+        cpuMilli: ceiling.cpu === undefined ? total.cpuMilli : cpuToMilli(ceiling.cpu),
+        memoryMiB: ceiling.memoryMiB ?? total.memoryMiB,
+        diskGiB: ceiling.diskGiB ?? total.diskGiB,
+        networkMbps: ceiling.networkMbps ?? total.networkMbps,
+      },
+    }),
     require,
     forbid,
     tolerate,
@@ -87,8 +85,11 @@ export function placementRules(
 }
 
 /** How many devices of each type are asked for. */
-export function devicesAsked({ devices = [] }: PlacementTerms): Record<string, number> {
-  const asked: Record<string, number> = {};
+export function devicesAsked(
+  { devices = [] }: PlacementTerms,
+  earlier: Record<string, number> = {},
+): Record<string, number> {
+  const asked = { ...earlier };
   for (const { type, count } of devices) asked[type] = (asked[type] ?? 0) + count;
   return asked;
 }
@@ -121,6 +122,5 @@ export function hostOf({ dvos, request }: { dvos: string; request: unknown }): H
 }
 
 export function nodeTermsOf(request: unknown): NodeTerms {
-  const parsed = NodeTerms.safeParse(request);
-  return parsed.success ? parsed.data : { require: [], forbid: [], tolerate: [] };
+  return NodeTerms.safeParse(request).data ?? { require: [], forbid: [], tolerate: [] };
 }

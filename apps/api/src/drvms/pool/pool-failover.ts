@@ -6,6 +6,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { isPresent } from '../../platform/resources/parking.js';
+import { lockDrvm } from '../model/drvm-view.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { isEvicted, type SpecifiedDrvm, specifiedDrvm } from '../specs/container-spec.js';
 
@@ -26,7 +27,7 @@ export async function applyFence(tx: Transaction, nodeId: string): Promise<void>
     orderBy: { id: 'asc' },
   });
   for (const { id } of drvms) {
-    await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR NO KEY UPDATE`;
+    await lockDrvm(tx, id, 'NO KEY UPDATE');
     await replaceFencedPrimary(tx, id);
     await sliceRepository.renewSpecsOfDrvm(tx, id);
   }

@@ -56,12 +56,9 @@ async function deleteThrough(agents: readonly AgentCalls[], drvmId: string): Pro
   if (outcomes.some((outcome) => outcome.status === 'fulfilled' && outcome.value.result.wasFound)) return;
   for (const [at, outcome] of outcomes.entries()) {
     if (outcome.status === 'fulfilled') continue;
-    const {
-      code,
-      texts: { message, hint },
-    } = DrvsError.from(outcome.reason);
-    throw new DrvsError(code, msg`${agents[at]!.nodeName}: ${message}`, {
-      hint: hint ? msg`${hint} Then delete the DRVM again.` : 'Then delete the DRVM again.',
+    const { code, texts } = DrvsError.from(outcome.reason);
+    throw new DrvsError(code, msg`${agents[at]!.nodeName}: ${texts.message}`, {
+      hint: texts.hint ? msg`${texts.hint} Then delete the DRVM again.` : 'Then delete the DRVM again.',
     });
   }
 }

@@ -1,19 +1,11 @@
-import { DrvsError, type QuarantinedCopy, type StoredCopy } from '@drvs/contracts';
+import type { QuarantinedCopy, StoredCopy } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 
 export const AGENT_CALL = { timeoutMs: 60_000 };
 
-/** @returns null when the node has nothing of the DRVM, undefined when its agent is too old to say */
-export async function describeCopy(
-  agent: AgentCalls,
-  drvmId: string,
-): Promise<StoredCopy | null | undefined> {
-  try {
-    return (await agent.call('drvm.describe', { drvmId }, { timeoutMs: 15_000 })).result.copy;
-  } catch (error) {
-    if (DrvsError.from(error).code === 'NotFound') return undefined;
-    throw error;
-  }
+/** @returns null when the node has nothing of the DRVM */
+export async function describeCopy(agent: AgentCalls, drvmId: string): Promise<StoredCopy | null> {
+  return (await agent.call('drvm.describe', { drvmId }, { timeoutMs: 15_000 })).result.copy;
 }
 
 /** What the copy takes itself for. */

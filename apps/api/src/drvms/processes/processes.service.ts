@@ -26,7 +26,7 @@ import { Database } from '../../platform/database/database.js';
 import { peopleSettingsOf } from '../access/drvm-people.js';
 import { personOf, submitterIdOf } from '../access/person.js';
 import { moveGroupsOf } from '../drain/move-groups.js';
-import type { DrvmRow } from '../model/drvm-view.js';
+import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { checkStart, isQueued } from './check-start.js';
@@ -133,8 +133,7 @@ export class ProcessesService {
     const { result } = await this.audit.around(
       actor,
       'process.start',
-      `drvm/${found.name}`,
-      found.tenantId,
+      onDrvm(found),
       { program: request.program },
       start,
       (reply) => reply.result,
@@ -155,8 +154,7 @@ export class ProcessesService {
     const { result } = await this.audit.around(
       actor,
       'process.kill',
-      `drvm/${found.name}`,
-      found.tenantId,
+      onDrvm(found),
       { pid, signal },
       () => this.primary.call(found, 'process.kill', { pid, signal }),
       (reply) => reply.result,

@@ -26,7 +26,7 @@ export function isPrimaryLost({ state, replicas, dvos, homeIndex, slices }: Drvm
 function shownState({ state }: Run, drvm: DrvmRow): RunView['state'] {
   if (state !== 'running') return state as RunView['state'];
   if (drvm.suspendedAt !== null) return 'suspended';
-  if (drvm.state === 'stopped') return drvm.suspendedAt === null ? 'stopped' : 'running';
+  if (drvm.state === 'stopped') return 'stopped';
   return isPrimaryLost(drvm) ? 'lost' : 'running';
 }
 

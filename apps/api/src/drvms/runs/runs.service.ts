@@ -6,11 +6,10 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
-import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { peopleSettingsOf } from '../access/drvm-people.js';
 import { askerFor } from '../access/person.js';
-import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findAccessibleDrvm } from '../model/drvm-view.js';
 import { runRepository } from './run.repository.js';
 import { RunRecorder } from './run-recorder.js';
 import { runViewOf } from './run-state.js';
@@ -121,10 +120,6 @@ export class RunsService {
 
   #find(actor: Actor, reference: string, needed: 'view' | 'use' = 'view'): Promise<DrvmRow> {
     requirePermission(actor, 'process:read');
-    return this.database.as(actor, async (tx) => {
-      const drvm = await findDrvm(tx, reference);
-      await requireAccess(tx, actor, drvm, needed);
-      return drvm;
-    });
+    return findAccessibleDrvm(this.database, actor, reference, needed);
   }
 }

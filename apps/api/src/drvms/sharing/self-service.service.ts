@@ -121,48 +121,32 @@ async function homeDrvms(
   const access = await accessTo(tx, actor, ids);
   const drvms = rows
     .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
-    .map(
-      ({
-        id,
-        name,
-        tenant,
-        dvos,
-        state,
-        suspendedAt,
-        owner,
-        onDemand,
-        lease,
-        request,
-        detail,
-        detailText,
-        slices,
-      }) => ({
-        id,
-        name,
-        tenant: tenant.name,
-        dvos,
-        state,
-        suspended: state === 'stopped' && suspendedAt !== null,
-        owner: owner?.name ?? null,
-        onDemand,
-        ...textFields('detail', reviveMessage(detail, detailText)),
-        access: access(id),
-        memoryMiB: slices.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0),
-        diskGiB: slices.reduce((sum, { diskGiB }) => sum + diskGiB, 0),
-        usedDiskMiB: null,
-        expiresAt: lease?.endsAt.toISOString() ?? null,
-        deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
-        applications: capabilitiesOf(dvos).logins
-          ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
-          : [],
-        idle:
-          lease?.idleAction && lease.idleAfterSeconds
-            ? { action: lease.idleAction, afterSeconds: lease.idleAfterSeconds }
-            : null,
-        course: null,
-        assignments: [],
-      }),
-    );
+    .map(({ id, name, tenant, dvos, state, owner, onDemand, lease, request, slices, ...row }) => ({
+      id,
+      name,
+      tenant: tenant.name,
+      dvos,
+      state,
+      suspended: state === 'stopped' && row.suspendedAt !== null,
+      owner: owner?.name ?? null,
+      onDemand,
+      ...textFields('detail', reviveMessage(row.detail, row.detailText)),
+      access: access(id),
+      memoryMiB: slices.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0),
+      diskGiB: slices.reduce((sum, { diskGiB }) => sum + diskGiB, 0),
+      usedDiskMiB: null,
+      expiresAt: lease?.endsAt.toISOString() ?? null,
+      deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
+      applications: capabilitiesOf(dvos).logins
+        ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
+        : [],
+      idle:
+        lease?.idleAction && lease.idleAfterSeconds
+          ? { action: lease.idleAction, afterSeconds: lease.idleAfterSeconds }
+          : null,
+      course: null,
+      assignments: [],
+    }));
   return { drvms, total: first[0]?.total ?? 0 };
 }
 

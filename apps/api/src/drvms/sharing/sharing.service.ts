@@ -17,11 +17,10 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { accessTo, administersDrvms, requireAccess } from '../../platform/grants/drvm-access.js';
-import { requireGeneration } from '../../platform/http/etag.js';
+import { accessTo, administersDrvms } from '../../platform/grants/drvm-access.js';
 import { peopleSettingsOf } from '../access/drvm-people.js';
 import { OwnerReference } from '../model/drvm-owner.js';
-import { type DrvmRow, findDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findAccessibleDrvm, findDrvm, findLockedDrvm } from '../model/drvm-view.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { shareRepository } from '../repositories/share.repository.js';
 
@@ -126,15 +125,9 @@ export class SharingService {
     change: Change,
   ): Promise<SharingView> {
     requirePermission(actor, 'drvm:read');
-    const { id } = await this.database.as(actor, async (tx) => {
-      const drvm = await findDrvm(tx, reference);
-      await requireAccess(tx, actor, drvm, 'manage');
-      return drvm;
-    });
+    const { id } = await findAccessibleDrvm(this.database, actor, reference, 'manage');
     const sharing = await this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-      const drvm = await findDrvm(tx, id);
-      requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+      const drvm = await findLockedDrvm(tx, id, generation);
       // The adoption would overwrite the change.
       await requireNotQuarantined(tx, id);
       const words = await change(tx, drvm);

@@ -5,9 +5,10 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma, type SliceChange } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
 import { NOTHING_MOVED, SliceMove } from '../drain/slice-move.js';
+import { CHANGING_DRVM, lockDrvm } from '../model/drvm-view.js';
 import type { SliceTerms } from '../specs/container-spec.js';
 
 export type SliceChangeKind = 'resize' | 'add' | 'remove' | 'move' | 'rebuild';
@@ -82,17 +83,9 @@ export class ChangeRecords {
         if (known) return known;
         await requireNotQuarantined(tx, drvmId);
         await requireNothingUnderWay(tx, drvmId, operationId);
-        const details = await take(tx);
-        return tx.sliceChange.create({
-          data: {
-            kind,
-            drvmId,
-            operationId,
-            fingerprint,
-            stage: 'taken',
-            details: JSON.parse(JSON.stringify(details)),
-          },
-        });
+        const details = toJson(await take(tx));
+        const data = { kind, drvmId, operationId, fingerprint, stage: 'taken', details };
+        return tx.sliceChange.create({ data });
       });
       return parsed(row);
     } catch (error) {
@@ -111,7 +104,7 @@ export class ChangeRecords {
    */
   async reserveForExchange(drvmId: string, operationId: string, position: number): Promise<void> {
     await this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      await lockDrvm(tx, drvmId);
       await requireNothingUnderWay(tx, drvmId, operationId);
       await operationRepository.updateStep(tx, operationId, position, {
         output: { exchangedDrvmId: drvmId },
@@ -161,7 +154,7 @@ export class ChangeRecords {
   async note(change: ChangeRecord, stage: string, details?: ChangeDetails): Promise<void> {
     const written = await this.database.unrestricted.sliceChange.update({
       where: { id: change.id },
-      data: { stage, ...(details === undefined ? {} : { details: JSON.parse(JSON.stringify(details)) }) },
+      data: { stage, details: details && toJson(details) },
     });
     Object.assign(change, parsed(written));
   }
@@ -193,11 +186,7 @@ export class ChangeRecords {
     await this.database.system(async (tx) => {
       const { count } = await tx.sliceChange.updateMany({
         where: { id: change.id, endedAt: null },
-        data: {
-          outcome,
-          endedAt: new Date(),
-          result: result === null ? Prisma.DbNull : JSON.parse(JSON.stringify(result)),
-        },
+        data: { outcome, endedAt: new Date(), result: result === null ? Prisma.DbNull : toJson(result) },
       });
       if (count === 1) return settle?.(tx);
       const now = await tx.sliceChange.findUnique({ where: { id: change.id }, select: { outcome: true } });
@@ -222,7 +211,7 @@ export async function recordOrphan(
   tx: Transaction,
   change: Pick<ChangeRecord, 'drvmId' | 'operationId' | 'stage' | 'details'> & { kind: SliceChangeKind },
 ): Promise<void> {
-  const details = JSON.parse(JSON.stringify(change.details));
+  const details = toJson(change.details);
   await tx.sliceChange.create({ data: { ...change, fingerprint: 'adopted', details } });
 }
 
@@ -251,22 +240,14 @@ export async function requireNothingUnderWay(
   drvmId: string,
   besides: string | null,
 ): Promise<void> {
-  const operation = await tx.operation.findFirst({
-    where: {
-      drvmId,
-      state: { in: ['queued', 'running'] },
-      kind: { startsWith: 'drvm.' },
-      ...(besides === null ? {} : { id: { not: besides } }),
-    },
-  });
-  const change = await tx.sliceChange.findFirst({
-    where: { drvmId, endedAt: null, ...(besides === null ? {} : { operationId: { not: besides } }) },
-  });
+  const other = besides === null ? undefined : { not: besides };
+  const operation = await tx.operation.findFirst({ where: { drvmId, ...CHANGING_DRVM, id: other } });
+  const change = await tx.sliceChange.findFirst({ where: { drvmId, endedAt: null, operationId: other } });
   const exchange = await tx.operationStep.findFirst({
     where: {
       state: 'running',
       output: { path: ['exchangedDrvmId'], equals: drvmId },
-      operation: { state: 'running', ...(besides === null ? {} : { id: { not: besides } }) },
+      operation: { state: 'running', id: other },
     },
   });
   const id = operation?.id ?? change?.operationId ?? exchange?.operationId;

@@ -3,7 +3,6 @@ import {
   AgentMethods,
   type ContainerMethod,
   type ContainerSpec,
-  type ContainerState,
   capabilitiesOf,
   containerVersionOf,
   DrvsError,
@@ -27,6 +26,7 @@ import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js
 import { signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import type { DrvmAccess, MoveOptions } from '../drain/drvm-access.js';
 import { primarySliceOf } from '../model/primary-slice.js';
 import { openAuthority } from '../model/sealed-authority.js';
@@ -100,25 +100,23 @@ export class ContainerWork implements DrvmAccess {
   }
 
   async #isUp(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<boolean> {
-    try {
-      return (await this.call(nodeId, drvmId, 'container.status', {}, options)).state !== 'starting';
-    } catch (error) {
-      if (['ContainerUnreachable', 'NotFound'].includes(DrvsError.from(error).code)) return false;
-      throw error;
-    }
+    const status = await this.call(nodeId, drvmId, 'container.status', {}, options).catch(
+      fallback(null, 'ContainerUnreachable', 'NotFound'),
+    );
+    return status !== null && status.state !== 'starting';
   }
 
   /**
    * Gives the container of a slice its specification as it is now.
    * @param limits instead of those that the ledger says are in force
    */
-  async update(
+  update(
     drvmId: string,
     sliceId: string,
     options: SliceChangeOptions,
     limits?: ResourceAmounts,
   ): Promise<void> {
-    await this.#send('drvm.update', drvmId, sliceId, options, limits);
+    return this.#send('drvm.update', drvmId, sliceId, options, limits);
   }
 
   async #send(
@@ -133,7 +131,14 @@ export class ContainerWork implements DrvmAccess {
       const data = { operationId: options.operationId, spec: specFor(current, slice.index, limits) };
       return this.jobs.nodes.run(slice.nodeId, job, data, this.#own(options));
     });
-    await this.#note(sliceId, AgentMethods[job].result.parse(response));
+    const container = AgentMethods[job].result.parse(response);
+    const columns = {
+      containerState: container.state,
+      containerVersion: containerVersionOf(container),
+      isolation: container.isolation,
+      appliedGeneration: container.generation,
+    };
+    await sliceRepository.setContainers(this.database.unrestricted, { id: sliceId }, columns);
   }
 
   /**
@@ -171,7 +176,7 @@ export class ContainerWork implements DrvmAccess {
   async #isWiped(drvmId: string, nodeId: string, refusal: unknown): Promise<boolean> {
     if (!['NotFound', 'StateConflict'].includes(DrvsError.from(refusal).code)) return false;
     const copy = await describeCopy(await this.links.reach(nodeId), drvmId);
-    return copy === null || copy?.spec === null;
+    return copy === null || copy.spec === null;
   }
 
   /** Removes the container of a DRVM from a node; one that is down removes it when it is back. */
@@ -294,15 +299,10 @@ export class ContainerWork implements DrvmAccess {
 
   /** The former primary forwards the requests that came during its move. Removing its slice would cut them off. */
   async #awaitForwarded(nodeId: string, drvmId: string, { signal }: SliceChangeOptions): Promise<void> {
+    const node = { id: nodeId, name: 'the node' };
     const isDone = (): Promise<boolean> =>
       this.links
-        .callContainer(
-          { id: nodeId, name: 'the node' },
-          drvmId,
-          'container.status',
-          {},
-          { signal, timeoutMs: RESPONSE_TIMEOUT_MS },
-        )
+        .callContainer(node, drvmId, 'container.status', {}, { signal, timeoutMs: RESPONSE_TIMEOUT_MS })
         .then(
           ({ result }) => !result.openRequests,
           () => true,
@@ -348,20 +348,6 @@ export class ContainerWork implements DrvmAccess {
     const slice = drvm.slices.find(({ id }) => id === sliceId);
     if (!slice) throw new DrvsError('NotFound', msg`${drvm.name} has no such slice any more`);
     return { drvm, slice };
-  }
-
-  async #note(sliceId: string, container: ContainerState): Promise<void> {
-    const { state, isolation, generation } = container;
-    await sliceRepository.setContainers(
-      this.database.unrestricted,
-      { id: sliceId },
-      {
-        containerState: state,
-        containerVersion: containerVersionOf(container),
-        isolation,
-        appliedGeneration: generation,
-      },
-    );
   }
 
   /** Each call is a job of its own: none is to be given the outcome of an earlier one. */

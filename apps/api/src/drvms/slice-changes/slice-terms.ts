@@ -1,4 +1,5 @@
 import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { lockInventories } from '../../cluster/nodes/inventory.repository.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
@@ -82,7 +83,7 @@ export async function writeTerms(tx: Transaction, sliceId: string, terms: SliceT
 
 /** What is lent of a node's CPU and network goes back: whoever needs it gets it again, from what is free then. */
 export async function endLoansOn(tx: Transaction, nodeId: string): Promise<void> {
-  await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
+  await lockInventories(tx, [nodeId]);
   await sliceRepository.recallLoans(tx, nodeId);
 }
 

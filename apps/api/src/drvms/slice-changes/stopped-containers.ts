@@ -58,14 +58,11 @@ export class StoppedContainers {
       try {
         return await this.work.awaitRunning(drvmId, sliceId, options);
       } catch (error) {
-        const {
-          code,
-          texts: { message, hint },
-        } = DrvsError.from(error);
+        const { code, texts } = DrvsError.from(error);
         if (code !== 'Timeout') throw error;
         if (waits === MAX_WAITS)
-          throw new DrvsError('StateConflict', msg`the files of ${name} cannot be opened: ${message}`, {
-            hint,
+          throw new DrvsError('StateConflict', msg`the files of ${name} cannot be opened: ${texts.message}`, {
+            hint: texts.hint,
             cause: error,
           });
       }

@@ -62,6 +62,7 @@ export const WITH_SPEC = {
     include: {
       node: {
         select: {
+          id: true,
           name: true,
           agentVersion: true,
           wantedState: true,

@@ -20,13 +20,8 @@ export class SpecPush {
     private readonly links: AgentLinks,
   ) {}
 
-  /** Does not throw for an agent that is away or refuses. */
-  async push(drvmId: string, nodeId: string): Promise<void> {
-    await this.tryPush(drvmId, nodeId);
-  }
-
-  /** @returns whether the container has applied it */
-  async tryPush(drvmId: string, nodeId: string): Promise<boolean> {
+  /** Does not throw for an agent that is away or refuses. @returns whether the container has applied it */
+  async push(drvmId: string, nodeId: string): Promise<boolean> {
     const agent = await this.links.reach(nodeId).catch(() => null);
     if (!agent) return false;
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);

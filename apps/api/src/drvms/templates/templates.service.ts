@@ -2,15 +2,15 @@ import { DrvsError, type ImportRowView, type ImportView, msg, type TemplateView 
 import { suggestName } from '@drvs/input';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
-import type { Prisma, Template, Tenant } from '../../gen/client.js';
+import type { Prisma, Template } from '../../gen/client.js';
 import { noSelfService, personalQuotaOf } from '../../identity/tenants/personal-quota.js';
 import { findInTenants } from '../../identity/tenants/tenant-names.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
-import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
+import { alreadyExists } from '../../platform/database/sql-state.js';
 import { errorSummary, noticeFields } from '../../platform/http/error-summary.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
@@ -67,31 +67,19 @@ export class TemplatesService {
     requirePermission(actor, 'template:write');
     checkedUserData(TemplateBody.parse(body).userData);
     const reference = tenant ?? actor.tenantId;
-    try {
-      return await this.database.as(actor, async (tx) => {
-        const owner: Tenant | null = reference === null ? null : await findTenant(tx, reference);
-        const row = await tx.template.create({
-          data: {
-            name,
-            tenantId: owner?.id ?? null,
-            description,
-            body: body as Prisma.InputJsonObject,
-            createdBy: actorLabel(actor),
-          },
-        });
-        await this.audit.append(tx, actor, 'template.create', `template/${name}`, row.tenantId, {
-          body: body as Prisma.InputJsonObject,
-        });
-        return viewOf(row, await tenantNames(tx, [row]));
-      });
-    } catch (error) {
-      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', msg`there is a template named ${name}`, {
-        field: 'name',
-        hint: 'Choose another name, or delete that one first.',
-        cause: error,
-      });
-    }
+    return this.database.as(actor, async (tx) => {
+      const tenantId = reference === null ? null : (await findTenant(tx, reference)).id;
+      const row = await tx.template
+        .create({ data: { name, tenantId, description, body: toJson(body), createdBy: actorLabel(actor) } })
+        .catch(
+          alreadyExists(
+            msg`there is a template named ${name}`,
+            msg`Choose another name, or delete that one first.`,
+          ),
+        );
+      await this.audit.append(tx, actor, 'template.create', `template/${name}`, tenantId, { body });
+      return viewOf(row, await tenantNames(tx, [row]));
+    });
   }
 
   /** DRVMs that were made from it stay as they are. */
@@ -272,15 +260,8 @@ function requireName(name: string): void {
   );
 }
 
-function valuesOf({
-  tenant,
-  owner,
-  cpu,
-  memoryMiB,
-  diskGiB,
-  networkMbps,
-  lease,
-}: NewDrvm): ImportRowView['values'] {
+function valuesOf(request: NewDrvm): ImportRowView['values'] {
+  const { tenant, owner, cpu, memoryMiB, diskGiB, networkMbps, lease } = request;
   const amounts = { cpu, memoryMiB, diskGiB, networkMbps };
   const leaseEndsAt = lease?.endsAt === undefined ? null : new Date(lease.endsAt).toISOString();
   return {

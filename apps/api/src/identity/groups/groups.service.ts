@@ -6,7 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { alreadyExists } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, PageQuery } from '../../platform/http/paging.js';
 import { byTenantReference } from '../../platform/http/reference.js';
@@ -65,21 +65,15 @@ export class GroupsService {
       });
     }
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, reference));
-    try {
-      return await this.database.system(async (tx) => {
-        const id = await createGroup(tx, tenant.id, name);
-        await addMembers(tx, id, await userIds(tx, tenant, members, 'members'));
-        await this.audit.append(tx, actor, 'group.create', `group/${name}`, tenant.id, { members });
-        return viewOf(await findGroup(tx, id));
-      });
-    } catch (error) {
-      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', msg`${tenant.name} has a group named ${name}`, {
-        field: 'name',
-        hint: msg`Choose another name, or add people to it: \`drvs group add ${name} USER\`.`,
-        cause: error,
-      });
-    }
+    const hint = msg`Choose another name, or add people to it: \`drvs group add ${name} USER\`.`;
+    return this.database.system(async (tx) => {
+      const id = await createGroup(tx, tenant.id, name).catch(
+        alreadyExists(msg`${tenant.name} has a group named ${name}`, hint),
+      );
+      await addMembers(tx, id, await userIds(tx, tenant, members, 'members'));
+      await this.audit.append(tx, actor, 'group.create', `group/${name}`, tenant.id, { members });
+      return viewOf(await findGroup(tx, id));
+    });
   }
 
   /** Adding a member again, or removing someone who is none, changes nothing. */

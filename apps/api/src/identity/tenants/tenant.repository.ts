@@ -9,10 +9,7 @@ export const MAX_AMOUNT = 2_000_000_000;
 /** A tenant after its quota was changed, or as it was when somebody else had changed it before. */
 export type ChangedTenant = Tenant & {
   generationBefore: number;
-  usedCpuMilli: number;
-  usedMemoryMiB: number;
-  usedDiskGiB: number;
-  usedNetworkMbps: number;
+  used: ResourceAmounts;
   /** By type. */
   usedDevices: Record<string, number>;
 };
@@ -47,8 +44,8 @@ export const CHANGE_QUOTA = {
     )
     SELECT ${columnsOf('tenant', 'now', Object.keys(Prisma.TenantScalarFieldEnum))},
       before.generation AS "generationBefore",
-      used.cpu AS "usedCpuMilli", used.memory AS "usedMemoryMiB", used.disk + software.disk AS "usedDiskGiB",
-      used.network AS "usedNetworkMbps", held.devices AS "usedDevices", (SELECT count(*) FROM written)::int AS "entries"
+      json_build_object('cpuMilli', used.cpu, 'memoryMiB', used.memory, 'diskGiB', used.disk + software.disk,
+                        'networkMbps', used.network) AS used, held.devices AS "usedDevices", (SELECT count(*) FROM written)::int AS "entries"
     FROM now, before, LATERAL (
       SELECT coalesce(sum(charged_cpu_milli), 0)::float8 AS cpu, coalesce(sum(charged_memory_mib), 0)::float8 AS memory,
         coalesce(sum(disk_gib), 0)::float8 AS disk, coalesce(sum(network_mbps), 0)::float8 AS network

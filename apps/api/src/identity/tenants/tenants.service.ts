@@ -17,7 +17,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { auditDetails } from '../../platform/audit/audit-details.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
-import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { alreadyExists } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference, isId } from '../../platform/http/reference.js';
@@ -27,7 +27,7 @@ import { AllowedDvos } from './allowed-dvos.js';
 import { clusterTotals } from './cluster-totals.js';
 import { DeviceQuota, deviceQuotaOf, devicesByTenant, MAX_DEVICE_TYPES } from './device-quota.js';
 import { storedSoftware } from './stored-software.js';
-import { CHANGE_QUOTA, type ChangedTenant, tenantRepository } from './tenant.repository.js';
+import { CHANGE_QUOTA, type ChangedTenant, MAX_AMOUNT, tenantRepository } from './tenant.repository.js';
 
 const NAME_PATTERN = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 export const Name = z
@@ -37,7 +37,6 @@ export const Name = z
     'a name has 1 to 63 of the characters a-z, 0-9 and -, and begins and ends with a letter or digit',
   );
 
-const MAX_AMOUNT = 2_000_000_000;
 const MAX_WEIGHT = 1_000;
 /** The longest that the cluster's totals are cached for computing shares. */
 const TOTALS_KEPT_MS = 2_000;
@@ -104,25 +103,19 @@ export class TenantsService {
   ): Promise<TenantView> {
     requirePermission(actor, 'tenant:write');
     const allowedDvos = given ?? ((await this.settings.get('site.defaultDvos')) === 'linux' ? ['linux'] : []);
-    try {
-      return await this.database.as(actor, async (tx) => {
-        const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight, allowedDvos };
-        const row = await tenantRepository.create(tx, data);
-        await this.audit.append(tx, actor, 'tenant.create', `tenant/${name}`, row.id, {
-          quota,
-          devices,
-          weight,
-          allowedDvos,
-        });
-        return this.#view(tx, row);
+    return this.database.as(actor, async (tx) => {
+      const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight, allowedDvos };
+      const row = await tenantRepository
+        .create(tx, data)
+        .catch(alreadyExists(msg`there is already a tenant named ${name}`));
+      await this.audit.append(tx, actor, 'tenant.create', `tenant/${name}`, row.id, {
+        quota,
+        devices,
+        weight,
+        allowedDvos,
       });
-    } catch (error) {
-      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', msg`there is already a tenant named ${name}`, {
-        field: 'name',
-        cause: error,
-      });
-    }
+      return this.#view(tx, row);
+    });
   }
 
   /** A quota below what is held stops new requests and takes nothing away. */
@@ -152,14 +145,7 @@ export class TenantsService {
     ]);
     if (!row) throw noTenant(reference);
     requireGeneration(`the tenant ${row.name}`, generation, row.generationBefore);
-    const { usedCpuMilli, usedMemoryMiB, usedDiskGiB, usedNetworkMbps, usedDevices } = row;
-    const used = {
-      cpuMilli: usedCpuMilli,
-      memoryMiB: usedMemoryMiB,
-      diskGiB: usedDiskGiB,
-      networkMbps: usedNetworkMbps,
-    };
-    return viewOf(row, used, usedDevices, await this.#totals());
+    return viewOf(row, row.used, row.usedDevices, await this.#totals());
   }
 
   /** Weight, limits of devices and allowed kinds, which are changed seldom. */

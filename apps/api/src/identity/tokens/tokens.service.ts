@@ -55,11 +55,7 @@ export class TokensService {
     const rows = await this.database.as(actor, async (tx) =>
       tx.apiToken.findMany({
         ...page.args,
-        where: {
-          revokedAt: null,
-          AND: await visibleTo(tx, actor),
-          ...page.where,
-        },
+        where: { revokedAt: null, AND: await visibleTo(tx, actor), ...page.where },
         include: { tenant: true, drvm: { select: { name: true } } },
       }),
     );

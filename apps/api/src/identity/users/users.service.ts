@@ -6,7 +6,7 @@ import { requireGrantable, requirePermission } from '../../platform/access/permi
 import { newPassword } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { alreadyExists } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { accountState, isActive } from '../auth/account-state.js';
@@ -51,34 +51,27 @@ export class UsersService {
     let passwordHash = NO_PASSWORD;
     if (input.password !== undefined) passwordHash = await hashChosenPassword(input.password, input.name);
     else if (made !== undefined) passwordHash = await hashPassword(made);
-    try {
-      return await this.database.as(actor, async (tx) => {
-        const tenantId = await this.#tenantId(tx, actor, input.tenant, input.role);
-        requireGrantable(actor, input.role, tenantId);
-        const row = await userRepository.create(tx, {
-          name: input.name,
-          role: input.role,
-          tenantId,
-          passwordHash,
-          displayName: input.displayName,
-          email: input.email,
-          expiresAt: input.expiresAt,
-          linksByName: passwordHash === NO_PASSWORD && input.role === 'member',
-          restricted: input.restricted,
-        });
-        await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, {
-          role: input.role,
-          restricted: input.restricted,
-        });
-        return { ...viewOf(row), ...(made === undefined ? {} : { password: made }) };
+    const creating = this.database.as(actor, async (tx) => {
+      const tenantId = await this.#tenantId(tx, actor, input.tenant, input.role);
+      requireGrantable(actor, input.role, tenantId);
+      const row = await userRepository.create(tx, {
+        name: input.name,
+        role: input.role,
+        tenantId,
+        passwordHash,
+        displayName: input.displayName,
+        email: input.email,
+        expiresAt: input.expiresAt,
+        linksByName: passwordHash === NO_PASSWORD && input.role === 'member',
+        restricted: input.restricted,
       });
-    } catch (error) {
-      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', msg`the user name ${input.name} is taken`, {
-        field: 'name',
-        cause: error,
+      await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, {
+        role: input.role,
+        restricted: input.restricted,
       });
-    }
+      return { ...viewOf(row), ...(made === undefined ? {} : { password: made }) };
+    });
+    return creating.catch(alreadyExists(msg`the user name ${input.name} is taken`));
   }
 
   /** A new password, role, tenant or linked identity ends the user's sessions and tokens, and so does disabling. */

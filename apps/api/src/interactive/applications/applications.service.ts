@@ -15,6 +15,7 @@ import {
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { submitterIdOf } from '../../drvms/access/person.js';
+import { onDrvm } from '../../drvms/model/drvm-view.js';
 import { TICKET_PATH } from '../../gateway/applications/hosts.js';
 import { DrvmLink } from '../../gateway/drvm-link.js';
 import { DrvmStream } from '../../gateway/drvm-stream.js';
@@ -173,13 +174,8 @@ export class ApplicationsService {
   async stop(actor: Actor, reference: string, application: string): Promise<void> {
     const { row: drvm, user } = await this.uses.open(actor, reference);
     const { name } = z.object({ name: ApplicationId }).parse({ name: application });
-    await this.audit.around(
-      actor,
-      'application.stop',
-      `drvm/${drvm.name}`,
-      drvm.tenantId,
-      { application },
-      () => this.uses.primary.call(drvm, 'application.stop', { name, user, orAll: administersDrvms(actor) }),
+    await this.audit.around(actor, 'application.stop', onDrvm(drvm), { application }, () =>
+      this.uses.primary.call(drvm, 'application.stop', { name, user, orAll: administersDrvms(actor) }),
     );
   }
 

@@ -2,7 +2,8 @@
  * Lends the idle room of DRVMs to the preemptible jobs of others, and recalls it. One API process does this. Neither
  * primary learns anything about the other DRVM, and nothing that a borrower responds can keep a loan past its deadline.
  */
-import { DrvsError, type JobOffer } from '@drvs/contracts';
+
+import type { JobOffer } from '@drvs/contracts';
 import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
@@ -11,6 +12,7 @@ import { type Loan, LoanLedger, type LoanPart, type LoanSlice } from '../../drvm
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 
 const LOCK = 'drvs.job-loans';
@@ -159,14 +161,10 @@ export class LoanBroker extends RecurringService {
     method: M,
     params: ContainerParams<M>,
   ): Promise<ContainerResult<M> | undefined> {
-    try {
-      return (
-        await this.agents.containerCall(drvmId, 'primary', method, params, { timeoutMs: CALL_TIMEOUT_MS })
-      ).result;
-    } catch (error) {
-      if (error instanceof DrvsError) return undefined;
-      throw error;
-    }
+    const reply = this.agents.containerCall(drvmId, 'primary', method, params, {
+      timeoutMs: CALL_TIMEOUT_MS,
+    });
+    return (await reply.catch(fallback(undefined)))?.result;
   }
 }
 

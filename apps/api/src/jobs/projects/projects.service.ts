@@ -21,6 +21,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { mergeEdits } from '../../platform/graphql/merge-edits.js';
 
 const CHARGES_TIMEOUT_MS = 5_000;
@@ -126,13 +127,8 @@ export class ProjectsService {
 
   /** Null if the DRVM is stopped or does not respond. Its projects can still be read and changed. */
   async #chargesOf(drvm: DrvmRow): Promise<ProjectCharge[] | null> {
-    try {
-      return (await this.primary.call(drvm, 'job.projectCharges', {}, { timeoutMs: CHARGES_TIMEOUT_MS }))
-        .result;
-    } catch (error) {
-      if (error instanceof DrvsError) return null;
-      throw error;
-    }
+    const reply = this.primary.call(drvm, 'job.projectCharges', {}, { timeoutMs: CHARGES_TIMEOUT_MS });
+    return (await reply.catch(fallback(null)))?.result ?? null;
   }
 }
 

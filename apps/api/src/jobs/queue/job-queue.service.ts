@@ -16,7 +16,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { personOf, submitterIdOf } from '../../drvms/access/person.js';
-import type { DrvmRow } from '../../drvms/model/drvm-view.js';
+import { type DrvmRow, onDrvm } from '../../drvms/model/drvm-view.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import { ASK_FOR_MS, submitOnce } from '../../drvms/processes/submit-once.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -98,8 +98,7 @@ export class JobQueueService {
     return this.audit.around(
       actor,
       'job.submit',
-      `drvm/${found.name}`,
-      found.tenantId,
+      onDrvm(found),
       {},
       () => submitOnce(send, { requestKey, timeoutMs: ASK_FOR_MS, signal }),
       ({ number, name }) => ({ job: number, name }),
@@ -110,15 +109,10 @@ export class JobQueueService {
     const found = await this.#toChange(actor, drvm);
     const control = async (): Promise<JobRow> =>
       (await this.primary.call(found, 'job.control', { job, action, user: personOf(actor) })).result;
-    return this.audit.around(
-      actor,
-      `job.${action}`,
-      `drvm/${found.name}`,
-      found.tenantId,
-      { job },
-      control,
-      ({ state }) => ({ job, state }),
-    );
+    return this.audit.around(actor, `job.${action}`, onDrvm(found), { job }, control, ({ state }) => ({
+      job,
+      state,
+    }));
   }
 
   async #toRead(actor: Actor, drvm: string): Promise<DrvmRow> {

@@ -97,28 +97,19 @@ export class AlertWatch extends RecurringService {
     for (const subject of new Set([...values.keys(), ...alerts.keys()])) {
       const alert = alerts.get(subject) ?? null;
       const measurement = values.get(subject) ?? null;
-      const step = stepOf(rule, alert, measurement, now);
-      await this.#take(tx, rule, { subject, alert, measurement, step, now });
+      await this.#take(tx, rule, subject, alert, measurement, now);
     }
   }
 
   async #take(
     tx: Transaction,
     rule: RuleRow,
-    {
-      subject,
-      alert,
-      measurement,
-      step,
-      now,
-    }: {
-      subject: string;
-      alert: Alert | null;
-      measurement: Measurement | null;
-      step: AlertStep;
-      now: number;
-    },
+    subject: string,
+    alert: Alert | null,
+    measurement: Measurement | null,
+    now: number,
   ): Promise<void> {
+    const step = stepOf(rule, alert, measurement, now);
     const value = measurement?.value ?? alert?.value ?? null;
     if (step.to === 'none') {
       if (alert) await alertRepository.discard(tx, alert.id);
@@ -137,15 +128,7 @@ export class AlertWatch extends RecurringService {
       firedAt: step.to === 'firing' ? new Date(step.firedAt) : null,
       value,
     };
-    const isSame =
-      alert !== null &&
-      isDeepStrictEqual(data, {
-        state: alert.state,
-        since: alert.since,
-        firedAt: alert.firedAt,
-        value: alert.value,
-      });
-    if (isSame) return;
+    if (alert && isDeepStrictEqual({ ...alert, ...data }, alert)) return;
     const tenantId = rule.tenantId ?? measurement?.tenantId ?? null;
     const row = alert
       ? await alertRepository.update(tx, alert.id, data)

@@ -9,14 +9,14 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { Alert, AlertRule, Prisma } from '../../gen/client.js';
+import type { Alert, AlertRule } from '../../gen/client.js';
 import { findInTenants } from '../../identity/tenants/tenant-names.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { alreadyExists } from '../../platform/database/sql-state.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { alertRepository } from './alert.repository.js';
@@ -111,44 +111,38 @@ export class AlertsService {
     requirePermission(actor, 'alert:write');
     const clearThreshold = input.clearThreshold ?? input.threshold;
     requireSides(input.comparison, input.threshold, clearThreshold);
-    try {
-      return await this.database.as(actor, async (tx) => {
-        const tenantId = input.tenant ? (await findTenant(tx, input.tenant)).id : actor.tenantId;
-        if (tenantId === null && actor.role !== 'supra-admin') requirePermission(actor, 'setting:write');
-        if (tenantId !== null && /^(node|power)\./.test(input.metric)) {
-          throw new DrvsError(
-            'InvalidInput',
-            msg`${input.metric} is a node metric, which a department's rule cannot use`,
-            {
-              field: 'metric',
-            },
-          );
-        }
-        if ((await tx.alertRule.count({ where: { tenantId } })) >= MAX_RULES_PER_TENANT) {
-          throw new DrvsError('StateConflict', msg`there are ${MAX_RULES_PER_TENANT} rules already`);
-        }
-        await requireWebhooks(tx, input.webhooks, tenantId);
-        const { webhooks, tenant: _, ...fields } = input;
-        const row = await alertRepository.createRule(tx, {
+    return this.database.as(actor, async (tx) => {
+      const tenantId = input.tenant ? (await findTenant(tx, input.tenant)).id : actor.tenantId;
+      requireWritable(actor, { tenantId });
+      if (tenantId !== null && /^(node|power)\./.test(input.metric)) {
+        throw new DrvsError(
+          'InvalidInput',
+          msg`${input.metric} is a node metric, which a department's rule cannot use`,
+          {
+            field: 'metric',
+          },
+        );
+      }
+      if ((await tx.alertRule.count({ where: { tenantId } })) >= MAX_RULES_PER_TENANT) {
+        throw new DrvsError('StateConflict', msg`there are ${MAX_RULES_PER_TENANT} rules already`);
+      }
+      await requireWebhooks(tx, input.webhooks, tenantId);
+      const { webhooks, tenant: _, ...fields } = input;
+      const row = await alertRepository
+        .createRule(tx, {
           ...fields,
           clearThreshold,
           tenantId,
           webhookIds: webhooks,
           createdBy: actorLabel(actor),
-        });
-        await this.#audit(tx, actor, 'alert-rule.create', row, {
-          metric: row.metric,
-          threshold: row.threshold,
-        });
-        return ruleView(row);
+        })
+        .catch(alreadyExists(msg`there is a rule ${input.name} already`));
+      await this.#audit(tx, actor, 'alert-rule.create', row, {
+        metric: row.metric,
+        threshold: row.threshold,
       });
-    } catch (error) {
-      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', msg`there is a rule ${input.name} already`, {
-        field: 'name',
-        cause: error,
-      });
-    }
+      return ruleView(row);
+    });
   }
 
   async change(actor: Actor, reference: string, change: AlertRuleChange): Promise<AlertRuleView> {
@@ -162,7 +156,7 @@ export class AlertsService {
       if (webhooks) await requireWebhooks(tx, webhooks, before.tenantId);
       const row = await alertRepository.changeRule(tx, before.id, {
         ...fields,
-        ...(webhooks ? { webhookIds: webhooks } : {}),
+        webhookIds: webhooks,
       });
       await this.#audit(tx, actor, 'alert-rule.change', row, change);
       return ruleView(row);
@@ -211,7 +205,7 @@ export class AlertsService {
     actor: Actor,
     action: string,
     { name, tenantId }: AlertRule,
-    details: Prisma.InputJsonObject,
+    details: object,
   ): Promise<void> {
     await this.audit.append(tx, actor, action, `alert-rule/${name}`, tenantId, details);
   }
@@ -225,7 +219,7 @@ async function findRule(tx: Transaction, actor: Actor, reference: string): Promi
   });
 }
 
-function requireWritable(actor: Actor, { tenantId }: AlertRule): void {
+function requireWritable(actor: Actor, { tenantId }: Pick<AlertRule, 'tenantId'>): void {
   if (tenantId === null && actor.role !== 'supra-admin') requirePermission(actor, 'setting:write');
 }
 

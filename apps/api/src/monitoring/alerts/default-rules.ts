@@ -12,6 +12,16 @@ export interface DefaultRule {
   severity: AlertSeverity;
 }
 
+/** A rule for a metric that counts faults: any fault raises the alert at once. */
+const anyFault = (name: string, metric: AlertMetric, severity: AlertSeverity): DefaultRule => ({
+  name,
+  metric,
+  threshold: 0,
+  clearThreshold: 0,
+  forSeconds: 0,
+  severity,
+});
+
 /** What every installation watches over from its first start. They may be changed and switched off, and stay so. */
 export const DEFAULT_RULES: readonly DefaultRule[] = [
   {
@@ -38,22 +48,8 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     forSeconds: 0,
     severity: 'warning',
   },
-  {
-    name: 'quarantined-data',
-    metric: 'node.quarantine',
-    threshold: 0,
-    clearThreshold: 0,
-    forSeconds: 0,
-    severity: 'critical',
-  },
-  {
-    name: 'database-restored',
-    metric: 'database.restored',
-    threshold: 0,
-    clearThreshold: 0,
-    forSeconds: 0,
-    severity: 'critical',
-  },
+  anyFault('quarantined-data', 'node.quarantine', 'critical'),
+  anyFault('database-restored', 'database.restored', 'critical'),
   {
     name: 'quota-nearly-used',
     metric: 'tenant.quota',
@@ -71,38 +67,10 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     forSeconds: 15,
     severity: 'warning',
   },
-  {
-    name: 'operation-failed',
-    metric: 'operation.failed',
-    threshold: 0,
-    clearThreshold: 0,
-    forSeconds: 0,
-    severity: 'warning',
-  },
-  {
-    name: 'backup-failed',
-    metric: 'backup.failed',
-    threshold: 0,
-    clearThreshold: 0,
-    forSeconds: 0,
-    severity: 'critical',
-  },
-  {
-    name: 'checkpoint-failed',
-    metric: 'checkpoint.failed',
-    threshold: 0,
-    clearThreshold: 0,
-    forSeconds: 0,
-    severity: 'warning',
-  },
-  {
-    name: 'power-failed',
-    metric: 'power.failed',
-    threshold: 0,
-    clearThreshold: 0,
-    forSeconds: 0,
-    severity: 'critical',
-  },
+  anyFault('operation-failed', 'operation.failed', 'warning'),
+  anyFault('backup-failed', 'backup.failed', 'critical'),
+  anyFault('checkpoint-failed', 'checkpoint.failed', 'warning'),
+  anyFault('power-failed', 'power.failed', 'critical'),
   {
     name: 'certificate-expiring',
     metric: 'certificate.expiry',

@@ -1,9 +1,10 @@
-import { DrvsError, NODE_DOWN_AFTER_MS, type PoolView } from '@drvs/contracts';
+import { NODE_DOWN_AFTER_MS, type PoolView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
 
 const LISTED = 20;
 const MEASURE_TIMEOUT_MS = 3_000;
@@ -43,13 +44,8 @@ export class PoolsService {
   async #measure(nodeId: string | null): Promise<Pick<PoolView, 'usedBytes' | 'freeBytes'>> {
     const unknown = { usedBytes: null, freeBytes: null };
     if (nodeId === null) return unknown;
-    try {
-      const agent = await this.links.reach(nodeId);
-      return (await agent.call('pool.measure', {}, { timeoutMs: MEASURE_TIMEOUT_MS })).result;
-    } catch (error) {
-      if (error instanceof DrvsError) return unknown;
-      throw error;
-    }
+    const options = { timeoutMs: MEASURE_TIMEOUT_MS };
+    return this.links.call({ id: nodeId }, 'pool.measure', {}, options).catch(fallback(unknown));
   }
 
   /** @param hasImages images are stored in the pool with the most nodes, and environments in all */

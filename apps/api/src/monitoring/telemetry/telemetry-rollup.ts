@@ -36,23 +36,14 @@ export class TelemetryRollup extends RecurringService {
   /** One process at a time; another one that has begun does it for all. */
   async run(): Promise<void> {
     const isCutTime = performance.now() - this.#cutAt >= CUT_EVERY_MS;
-    const client = await this.database.pool.connect();
-    try {
-      await client.query('BEGIN');
+    await this.database.plainTransaction(async (client) => {
       const { rows } = await client.query<{ taken: boolean }>(LOCK);
-      if (rows[0]?.taken) {
-        if (isCutTime) await this.#cut(client);
-        for (const [index, coarse] of RESOLUTIONS.entries())
-          if (index > 0) await this.#roll(client, RESOLUTIONS[index - 1]!, coarse);
-      }
-      await client.query('COMMIT');
-      if (isCutTime) this.#cutAt = performance.now();
-    } catch (error) {
-      await client.query('ROLLBACK').catch(() => undefined);
-      throw error;
-    } finally {
-      client.release();
-    }
+      if (!rows[0]?.taken) return;
+      if (isCutTime) await this.#cut(client);
+      for (const [index, coarse] of RESOLUTIONS.entries())
+        if (index > 0) await this.#roll(client, RESOLUTIONS[index - 1]!, coarse);
+    });
+    if (isCutTime) this.#cutAt = performance.now();
   }
 
   async #cut(client: PoolClient): Promise<void> {

@@ -162,9 +162,7 @@ export class UsageMeter extends RecurringService {
   }
 
   async #add(containers: readonly (readonly Reading[])[]): Promise<void> {
-    const client = await this.database.pool.connect();
-    try {
-      await client.query('BEGIN');
+    await this.database.plainTransaction(async (client) => {
       const { rows } = await client.query<{ now_ms: number }>(ALONE);
       const toLedger = rows[0]!.now_ms - performance.now();
       for (let round = 0; ; round++) {
@@ -172,13 +170,7 @@ export class UsageMeter extends RecurringService {
         if (readings.length === 0) break;
         await client.query({ ...ADD, values: columnsOf(readings, toLedger) });
       }
-      await client.query('COMMIT');
-    } catch (error) {
-      await client.query('ROLLBACK').catch(() => undefined);
-      throw error;
-    } finally {
-      client.release();
-    }
+    });
   }
 }
 

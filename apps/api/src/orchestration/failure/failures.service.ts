@@ -1,6 +1,7 @@
 import { DrvsError, msg, NODE_DOWN_AFTER_MS, type NodeFailureView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { isFenced } from '../../cluster/nodes/fenced.js';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import type { NodeFailure } from '../../gen/client.js';
@@ -78,11 +79,18 @@ export class FailuresService {
       );
     }
     const before = await this.database.unrestricted.nodeFailure.findUnique({ where: { nodeId: node.id } });
-    if (before && isFenced(before)) return viewOf(before, node.name);
-    await this.audit.around(actor, 'node.fence', `node/${node.name}`, null, { confirmed }, () =>
-      this.watch.apply(node, (record) =>
-        isFenced(record) ? null : fenceAsked(record, node.name, actorLabel(actor), confirmed, now),
-      ),
+    if (isFenced({ failure: before })) return viewOf(before, node.name);
+    await this.audit.around(
+      actor,
+      'node.fence',
+      { subject: `node/${node.name}`, tenantId: null },
+      { confirmed },
+      () =>
+        this.watch.apply(node, (record) =>
+          isFenced({ failure: record })
+            ? null
+            : fenceAsked(record, node.name, actorLabel(actor), confirmed, now),
+        ),
     );
     return this.show(actor, node.id);
   }
@@ -127,9 +135,6 @@ export class FailuresService {
     return this.show(actor, node.id);
   }
 }
-
-const isFenced = ({ phase }: { phase: string }): boolean =>
-  ['fenced', 'evacuating', 'evacuated'].includes(phase);
 
 function viewOf(row: NodeFailure | null, node: string): NodeFailureView {
   const record = row ? recordOf(row) : WELL;

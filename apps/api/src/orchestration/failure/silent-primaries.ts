@@ -1,6 +1,7 @@
 import { NODE_DOWN_AFTER_MS, type OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { lockDrvm } from '../../drvms/model/drvm-view.js';
 import { primarySliceOf } from '../../drvms/model/primary-slice.js';
 import { failOver, isHeard, successorsOf } from '../../drvms/pool/pool-failover.js';
 import { type SpecifiedDrvm, specifiedDrvm, WITH_SPEC } from '../../drvms/specs/container-spec.js';
@@ -51,14 +52,8 @@ export class SilentPrimaries {
   async #chooseSuccessor(drvm: SpecifiedDrvm): Promise<number | undefined> {
     const asking = successorsOf(drvm)
       .slice(0, MAX_ASKED_SLICES)
-      .map(({ nodeId: id, node: { name } }) =>
-        this.links.callContainer(
-          { id, name },
-          drvm.id,
-          'container.status',
-          {},
-          { timeoutMs: STATUS_TIMEOUT_MS },
-        ),
+      .map(({ node }) =>
+        this.links.callContainer(node, drvm.id, 'container.status', {}, { timeoutMs: STATUS_TIMEOUT_MS }),
       );
     const statuses = (await Promise.allSettled(asking)).flatMap((reply) =>
       reply.status === 'fulfilled' ? reply.value.result : [],
@@ -71,7 +66,7 @@ export class SilentPrimaries {
 
   async #appoint({ id, homeEpoch }: SpecifiedDrvm, index: number): Promise<void> {
     const nodeId = await this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR NO KEY UPDATE`;
+      await lockDrvm(tx, id, 'NO KEY UPDATE');
       const drvm = await specifiedDrvm(tx, id);
       const successor = successorsOf(drvm).find((slice) => slice.index === index);
       if (!successor || drvm.homeEpoch !== homeEpoch || !(await mayFailOver(tx, drvm))) return undefined;

@@ -14,6 +14,8 @@ import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { accountHolders } from '../../drvms/people/account-holders.js';
 import { SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import type { PreviewOptions } from '../plans/drain-preview.js';
@@ -56,10 +58,9 @@ export class DrainWaits {
 
   /** Null if the node cannot be asked now. */
   async observe({ id }: MaintainedNode, options?: PreviewOptions): Promise<DrainPreviewView | null> {
-    return this.previews.preview(SYSTEM, id, { ...options, leavesGpus: true }).catch((error: unknown) => {
-      if (error instanceof DrvsError && error.code === 'StateConflict') return null;
-      throw error;
-    });
+    return this.previews
+      .preview(SYSTEM, id, { ...options, leavesGpus: true })
+      .catch(fallback(null, 'StateConflict'));
   }
 
   /** An operator who has returned the node to service expects no further attempt, and no requeued job. */
@@ -113,17 +114,11 @@ export class DrainWaits {
         });
         if (row === null) return;
         const { tenantId, ownerId } = row;
-        const about = {
-          tenantId,
-          tenant: drvm.tenant,
-          drvmId: drvm.id,
-          drvm: drvm.name,
-          nodeId: node.id,
-          node: node.name,
-        };
         await recordEvent(tx, {
           kind: 'maintenance.blocked',
-          ...about,
+          ...aboutDrvm({ ...drvm, tenantId, tenant: { name: drvm.tenant } }),
+          nodeId: node.id,
+          node: node.name,
           text,
           data: { operation, until: until.toISOString() },
         });

@@ -13,7 +13,7 @@ import { Injectable, Logger } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
 import { OCCUPYING } from '../../cluster/nodes/node-view.js';
 import { PowerService } from '../../cluster/power/power.service.js';
-import type { OperationStep, Prisma } from '../../gen/client.js';
+import type { OperationStep } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
@@ -26,7 +26,7 @@ import type {
 } from '../../operations/step-executor.js';
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { leftBusy } from '../plans/departures.js';
 import { DrainsService } from '../plans/drains.service.js';
@@ -165,7 +165,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   /** Of one that did not come to its end: how each node was left. */
   async close(context: OperationContext): Promise<OperationClosing> {
     const outcome = await this.#outcome(context);
-    return { result: outcome as unknown as Prisma.InputJsonObject, settle: async () => undefined };
+    return { result: toJson(outcome), settle: async () => undefined };
   }
 
   /** Nodes that are closed already are left so, and are not opened on the way back. */
@@ -369,7 +369,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     const { upgrade, staysDrained } = workOf(context);
     const names = outcome.nodes.map(({ node }) => node).join(', ');
     return {
-      result: outcome as unknown as Prisma.InputJsonObject,
+      result: toJson(outcome),
       event: staysDrained
         ? undefined
         : {

@@ -47,23 +47,17 @@ export function maintenanceSteps({
       action === 'maintain-drain' && drainWithinSeconds ? drainWithinSeconds * 1_000 : undefined;
     steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about, drvmId, waitsMs });
   };
-  const oneByOne = (
+  type Stage = (
     action: MaintenanceAction,
     nameOf: (node: string) => Localizable,
     group: readonly MaintainedNode[],
-  ): void => {
-    for (const node of group) {
-      add(action, nameOf(node.name), [node]);
-      phase++;
-    }
-  };
-  const sideBySide = (
-    action: MaintenanceAction,
-    nameOf: (node: string) => Localizable,
-    group: readonly MaintainedNode[],
-  ): void => {
+  ) => void;
+  const sideBySide: Stage = (action, nameOf, group) => {
     for (const node of group) add(action, nameOf(node.name), [node]);
     phase++;
+  };
+  const oneByOne: Stage = (action, nameOf, group) => {
+    for (const node of group) sideBySide(action, nameOf, [node]);
   };
   for (let first = 0; first < nodes.length; first += atOnce) {
     const group = nodes.slice(first, first + atOnce);

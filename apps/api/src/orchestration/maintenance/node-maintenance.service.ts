@@ -3,13 +3,12 @@ import { Injectable } from '@nestjs/common';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { PowerService } from '../../cluster/power/power.service.js';
-import type { Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { PlanWork } from '../plans/plan-work.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import type { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
@@ -87,7 +86,7 @@ export class NodeMaintenance {
         subject: upgrade ? `upgrade/${upgrade.version}` : subject,
         tenantId: null,
         drvmId: null,
-        params: { maintenance } as unknown as Prisma.InputJsonObject,
+        params: toJson({ maintenance }),
         actor,
       });
       await this.audit.append(tx, actor, 'node.maintain', `operation/${operation.id}`, null, {
@@ -147,11 +146,7 @@ export class NodeMaintenance {
           },
         );
       }
-      const confirmation = {
-        by: actorLabel(actor),
-        at: new Date().toISOString(),
-        ...(failure === undefined ? {} : { failure }),
-      };
+      const confirmation = { by: actorLabel(actor), at: new Date().toISOString(), failure };
       await operationRepository.addConfirmations(
         tx,
         id,

@@ -1,7 +1,7 @@
 import { DrvsError, isOlderVersion } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { nodeState } from '../../cluster/nodes/node-view.js';
-import { onDrvm } from '../../drvms/model/drvm-view.js';
+import { lockDrvm, onDrvm } from '../../drvms/model/drvm-view.js';
 import { readGuestStopMs } from '../../drvms/model/vm-spec.js';
 import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
 import type { Node } from '../../gen/client.js';
@@ -46,7 +46,7 @@ export class UpgradeSteps {
   /** The DRVM stays wanted running throughout, so it is started again however this operation ends. */
   restart(actor: Actor, drvmId: string, cause: string): Promise<{ id: string }> {
     return this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      await lockDrvm(tx, drvmId);
       const drvm = await tx.drvm.findUnique({ where: { id: drvmId } });
       if (drvm?.wantedState !== 'running')
         throw new DrvsError('StateConflict', 'the DRVM was stopped meanwhile');

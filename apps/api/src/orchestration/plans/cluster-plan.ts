@@ -1,9 +1,10 @@
-import type {
-  ClusterPlanStep,
-  ClusterPlanView,
-  Outage,
-  PlanRejectionView,
-  ResourceAmounts,
+import {
+  type ClusterPlanStep,
+  type ClusterPlanView,
+  type Outage,
+  type PlanRejectionView,
+  RESOURCE_CLASSES,
+  type ResourceAmounts,
 } from '@drvs/contracts';
 import {
   adviceFor,
@@ -196,9 +197,7 @@ function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[])
       );
       const isWhole =
         slice !== undefined &&
-        (['cpuMilli', 'memoryMiB', 'diskGiB', 'networkMbps'] as const).every(
-          (name) => chargedOf(slice)[name] === sumAmounts(parts)[name],
-        );
+        RESOURCE_CLASSES.every((name) => chargedOf(slice)[name] === sumAmounts(parts)[name]);
       return {
         action,
         drvm: nameOf(seen.drvms, drvm),
@@ -257,25 +256,14 @@ function policyStepOf(seen: Observation, step: WorkStep): PlanStep[] {
     case 'move-slice':
     case 'rebuild-slice': {
       const { action, drvmId: drvm, fromId: from, toId: to, pids, merges, bytes, pauseMs, seconds } = step;
-      const [guaranteed, ceiling, held] = [step.guaranteed, step.ceiling, step.held].map(fromAmounts);
-      return [
-        {
-          action,
-          drvm,
-          from,
-          to,
-          guaranteed: guaranteed!,
-          ceiling: ceiling!,
-          held: held!,
-          pids,
-          // What went as a part comes back as one.
-          merges: merges || step.isPart,
-          bytes,
-          pauseMs,
-          seconds,
-          ...cause,
-        },
-      ];
+      const terms = {
+        guaranteed: fromAmounts(step.guaranteed),
+        ceiling: fromAmounts(step.ceiling),
+        held: fromAmounts(step.held),
+      };
+      const cost = { bytes, pauseMs, seconds };
+      // What went as a part comes back as one.
+      return [{ action, drvm, from, to, ...terms, pids, merges: merges || step.isPart, ...cost, ...cause }];
     }
     case 'resize-slice': {
       const { action, drvmId: drvm, nodeId: node, before, after } = step;

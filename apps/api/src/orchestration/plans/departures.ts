@@ -3,9 +3,8 @@ import { capabilitiesOf, DrvsError } from '@drvs/contracts';
 import { announceNode } from '../../cluster/nodes/announce-node.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { deviceRepository } from '../../drvms/repositories/device.repository.js';
-import type { Prisma } from '../../gen/client.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
-import type { Transaction } from '../../platform/database/database.js';
+import { type Transaction, toJson } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -33,8 +32,8 @@ export async function noteMove(
     await tx.departure.updateMany({ where: { drvmId, toNodeId: fromId }, data: { toNodeId: toId } });
   if (fromId !== drained) return;
   const terms = {
-    guaranteed: move.guaranteed as unknown as Prisma.InputJsonObject,
-    ceiling: move.ceiling as unknown as Prisma.InputJsonObject,
+    guaranteed: toJson(move.guaranteed),
+    ceiling: toJson(move.ceiling),
     pids: move.pids,
     merged: move.merges,
     deviceKeys: move.isPart

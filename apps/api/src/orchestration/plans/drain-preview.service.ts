@@ -1,10 +1,4 @@
-import {
-  capabilitiesOf,
-  type DrainPreviewView,
-  DrvsError,
-  type JobDrainPlan,
-  type UnfitJob,
-} from '@drvs/contracts';
+import { capabilitiesOf, type DrainPreviewView, type JobDrainPlan, type UnfitJob } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -13,6 +7,7 @@ import { type Emptying, SliceEmptier } from '../../drvms/drain/slice-emptier.js'
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { type Gains, type PreviewOptions, previewDrain, type TaskChecks } from './drain-preview.js';
 import { LiveStates } from './live-state.service.js';
 import { policyOf } from './planner-settings.js';
@@ -72,39 +67,25 @@ export class DrainPreviewService {
   }
 
   /** Null if the primary does not respond. */
-  async #queuePlan(slice: Emptying): Promise<JobDrainPlan | null> {
-    try {
-      const limits = { withinMs: CHECK_TIMEOUT_MS, signal: new AbortController().signal };
-      return await this.emptier.plan(slice, limits);
-    } catch (error) {
-      if (!(error instanceof DrvsError)) throw error;
-      return null;
-    }
+  #queuePlan(slice: Emptying): Promise<JobDrainPlan | null> {
+    const limits = { withinMs: CHECK_TIMEOUT_MS, signal: new AbortController().signal };
+    return this.emptier.plan(slice, limits).catch(fallback(null));
   }
 
   /** None if the primary does not respond. */
   async #unfitJobs(id: string, node: string, gains: Gains): Promise<UnfitJob[]> {
-    try {
-      return (await this.agents.containerCall(id, 'primary', 'job.listUnfit', { node, gains })).result;
-    } catch (error) {
-      if (!(error instanceof DrvsError)) throw error;
-      return [];
-    }
+    const reply = this.agents.containerCall(id, 'primary', 'job.listUnfit', { node, gains });
+    return (await reply.catch(fallback(null)))?.result ?? [];
   }
 
   /** The tasks of a DRVM that does not respond are shown as not checked. */
   async #check(drvms: readonly { id: string }[], node: string): Promise<TaskChecks> {
     const checks = new Map<string, NonNullable<ReturnType<TaskChecks['get']>>>();
     await forEachConcurrently(CHECKS_AT_ONCE, drvms, async ({ id }) => {
-      try {
-        const options = { timeoutMs: CHECK_TIMEOUT_MS };
-        checks.set(
-          id,
-          (await this.agents.containerCall(id, 'primary', 'task.checkMoves', { node }, options)).result,
-        );
-      } catch (error) {
-        if (!(error instanceof DrvsError)) throw error;
-      }
+      const reply = await this.agents
+        .containerCall(id, 'primary', 'task.checkMoves', { node }, { timeoutMs: CHECK_TIMEOUT_MS })
+        .catch(fallback(null));
+      if (reply) checks.set(id, reply.result);
     });
     return checks;
   }

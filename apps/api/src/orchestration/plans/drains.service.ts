@@ -91,12 +91,10 @@ export class DrainsService {
     cause?: string,
   ): Promise<OperationView> {
     const operation = await this.#planned(actor, { kind: 'restore', node: reference, mode }, cause);
-    await this.database.system((tx) =>
-      this.audit.append(tx, actor, 'node.restore', operation.subject, null, {
-        mode,
-        operation: operation.id,
-      }),
-    );
+    await this.audit.record(actor, 'node.restore', operation.subject, null, {
+      mode,
+      operation: operation.id,
+    });
     return operation;
   }
 

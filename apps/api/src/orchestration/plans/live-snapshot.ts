@@ -15,14 +15,14 @@ import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
-import type { NodeBindings } from '../../cluster/slices/outages.js';
+import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { type Segment, segmentOf } from '../../drvms/model/drvm-segment.js';
 import { isImageOnPrimary } from '../../drvms/model/image-node.js';
 import { isReplicated, replicasOf } from '../../drvms/model/protection.js';
 import { vmSpecOf } from '../../drvms/model/vm-spec.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/specs/container-spec.js';
-import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
+import type { Prisma, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
 
@@ -30,47 +30,45 @@ const MIB = 1_048_576;
 const GIB = 1 << 30;
 const MAX_COMMAND_LENGTH = 60;
 
-export type LiveNode = Pick<
-  Node,
-  | 'id'
-  | 'name'
-  | 'wantedState'
-  | 'agentVersion'
-  | 'lastSeenAt'
-  | 'generation'
-  | 'inventory'
-  | 'traits'
-  | 'foundTraits'
-  | 'labels'
-  | 'taints'
-  | 'probation'
-  | 'hotSince'
-  | 'coldSince'
-> & {
-  inventories: Inventory[];
-  slices: Slice[];
-  power: NodePower | null;
-  failure: Pick<NodeFailure, 'phase'> | null;
-};
-export type LiveDrvm = Pick<
-  Drvm,
-  | 'id'
-  | 'name'
-  | 'tenantId'
-  | 'state'
-  | 'generation'
-  | 'homeIndex'
-  | 'request'
-  | 'replicas'
-  | 'dvos'
-  | 'suspendedAt'
-  | 'address'
-  | 'addressSettings'
-> &
-  NodeBindings & {
-    affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
-    tenant: { weight: number };
-  };
+export const LIVE_NODE = {
+  id: true,
+  name: true,
+  wantedState: true,
+  lastSeenAt: true,
+  generation: true,
+  inventory: true,
+  traits: true,
+  agentVersion: true,
+  foundTraits: true,
+  labels: true,
+  taints: true,
+  probation: true,
+  hotSince: true,
+  coldSince: true,
+  inventories: true,
+  slices: { orderBy: { drvmId: 'asc' } },
+  power: true,
+  failure: { select: { phase: true } },
+} satisfies Prisma.NodeSelect;
+export type LiveNode = Prisma.NodeGetPayload<{ select: typeof LIVE_NODE }>;
+export const LIVE_DRVM = {
+  id: true,
+  name: true,
+  tenantId: true,
+  state: true,
+  generation: true,
+  homeIndex: true,
+  replicas: true,
+  dvos: true,
+  suspendedAt: true,
+  request: true,
+  address: true,
+  addressSettings: true,
+  affinities: { select: { otherId: true, kind: true } },
+  ...NODE_BINDINGS,
+  tenant: { select: { weight: true } },
+} satisfies Prisma.DrvmSelect;
+export type LiveDrvm = Prisma.DrvmGetPayload<{ select: typeof LIVE_DRVM }>;
 
 export interface LiveState {
   /** A GPU does not keep its slice on a node: it is detached, and attached again when the slice returns. */

@@ -5,16 +5,16 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { isFenced } from '../../cluster/nodes/fenced.js';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
-import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { moveGroupsOf } from '../../drvms/drain/move-groups.js';
+import { CHANGING_DRVM } from '../../drvms/model/drvm-view.js';
 import { learnedPauseCosts } from '../../drvms/processes/pause-costs.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { accessTo } from '../../platform/grants/drvm-access.js';
 import { isPresent } from '../../platform/resources/parking.js';
-import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
+import { LIVE_DRVM, LIVE_NODE, type LiveDrvm, type LiveNode, type LiveState } from './live-snapshot.js';
 import { type MeasuredProcess, measuredLoad } from './measured-load.js';
 
 /** A DRVM that does not respond within this is left out, and the plan says so. */
@@ -53,7 +53,7 @@ export class LiveStates {
 
   async observe(actor: Actor): Promise<Observation> {
     const { nodes, drvms, movedAtMs, changing } = await this.database.as(actor, async (tx) => ({
-      ...(await usable(tx, actor, await readNodes(tx), await readDrvms(tx))),
+      ...(await readUsable(tx, actor)),
       movedAtMs: await readMoves(tx, Date.now() - HOUR_MS),
       changing: await readChanging(tx),
     }));
@@ -121,57 +121,10 @@ function hasOnlyParkedSlices({ id }: LiveDrvm, nodes: readonly LiveNode[]): bool
   return left.length > 0 && !left.some(isPresent);
 }
 
-function readNodes(tx: Transaction): Promise<LiveNode[]> {
-  return tx.node.findMany({
-    orderBy: { name: 'asc' },
-    select: {
-      id: true,
-      name: true,
-      wantedState: true,
-      lastSeenAt: true,
-      generation: true,
-      inventory: true,
-      traits: true,
-      agentVersion: true,
-      foundTraits: true,
-      labels: true,
-      taints: true,
-      probation: true,
-      hotSince: true,
-      coldSince: true,
-      inventories: true,
-      slices: { orderBy: { drvmId: 'asc' } },
-      power: true,
-      failure: { select: { phase: true } },
-    },
-  });
-}
-
-function readDrvms(tx: Transaction): Promise<LiveDrvm[]> {
-  return tx.drvm.findMany({
-    orderBy: { id: 'asc' },
-    select: {
-      id: true,
-      name: true,
-      tenantId: true,
-      state: true,
-      generation: true,
-      homeIndex: true,
-      replicas: true,
-      dvos: true,
-      suspendedAt: true,
-      request: true,
-      address: true,
-      addressSettings: true,
-      affinities: { select: { otherId: true, kind: true } },
-      ...NODE_BINDINGS,
-      tenant: { select: { weight: true } },
-    },
-  });
-}
-
 /** A member plans only for the DRVMs whose processes it may move. */
-async function usable(tx: Transaction, actor: Actor, nodes: LiveNode[], all: LiveDrvm[]) {
+async function readUsable(tx: Transaction, actor: Actor): Promise<Pick<LiveState, 'nodes' | 'drvms'>> {
+  const nodes = await tx.node.findMany({ orderBy: { name: 'asc' }, select: LIVE_NODE });
+  const all = await tx.drvm.findMany({ orderBy: { id: 'asc' }, select: LIVE_DRVM });
   if (actor.role !== 'member') return { nodes, drvms: all };
   const access = await accessTo(
     tx,
@@ -189,7 +142,7 @@ async function usable(tx: Transaction, actor: Actor, nodes: LiveNode[], all: Liv
 /** DRVMs that an operation is about to change: where they will be is not known yet. */
 async function readChanging(tx: Transaction): Promise<string[]> {
   const rows = await tx.operation.findMany({
-    where: { state: { in: ['queued', 'running'] }, kind: { startsWith: 'drvm.' }, drvmId: { not: null } },
+    where: { ...CHANGING_DRVM, drvmId: { not: null } },
     select: { drvmId: true },
   });
   return rows.flatMap(({ drvmId }) => drvmId ?? []);

@@ -1,11 +1,11 @@
 import { ClusterPlanView, DrvsError, msg, type OperationView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import type { Prisma } from '../../gen/client.js';
+import { CHANGING_DRVM } from '../../drvms/model/drvm-view.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, actorId } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { requireUseOfAll } from '../../platform/grants/drvm-access.js';
 import { requireFresh } from './plan-basis.js';
 import { claimsOf, clashOf } from './plan-claims.js';
@@ -71,14 +71,14 @@ export class PlanAdmission {
         work,
         rejected,
         origin,
-        ...(cause === undefined ? {} : { cause }),
+        cause,
       };
       const operation = await this.operations.start(tx, {
         kind: 'plan.apply',
         subject: node === null ? `plan/${view.kind}` : `node/${node}`,
         tenantId: row.tenantId,
         drvmId: null,
-        params: { ...params, requesterId: actorId(actor) } as unknown as Prisma.InputJsonObject,
+        params: toJson({ ...params, requesterId: actorId(actor) }),
         actor,
       });
       await this.records.markApplied(tx, id, operation.id);
@@ -140,11 +140,7 @@ async function requireUnclaimed(tx: Transaction, plan: ClusterPlanView): Promise
     );
   }
   const change = await tx.operation.findFirst({
-    where: {
-      state: { in: ['queued', 'running'] },
-      kind: { startsWith: 'drvm.' },
-      drvmId: { in: [...own.drvms] },
-    },
+    where: { ...CHANGING_DRVM, drvmId: { in: [...own.drvms] } },
     select: { id: true, kind: true, subject: true },
   });
   if (!change) return;

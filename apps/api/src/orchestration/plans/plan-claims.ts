@@ -32,13 +32,8 @@ export function claimsOf(steps: readonly ClusterPlanStep[], node: string | null)
 
 /** Why two plans cannot be carried out at the same time: what both claim; nulls where there is nothing. */
 export function clashOf(a: PlanClaims, b: PlanClaims): { drvmId: string } | { node: string } | null {
-  const drvmId = common(a.drvms, b.drvms);
-  if (drvmId !== null) return { drvmId };
-  const node = common(a.nodes, b.nodes) ?? common(a.nodes, b.visits) ?? common(a.visits, b.nodes);
-  return node === null ? null : { node };
-}
-
-function common(a: ReadonlySet<string>, b: ReadonlySet<string>): string | null {
-  for (const name of a) if (b.has(name)) return name;
-  return null;
+  const [drvmId] = a.drvms.intersection(b.drvms);
+  if (drvmId !== undefined) return { drvmId };
+  const [node] = [...a.nodes.intersection(b.nodes.union(b.visits)), ...a.visits.intersection(b.nodes)];
+  return node === undefined ? null : { node };
 }

@@ -12,7 +12,6 @@ import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { Mover } from '../../drvms/drain/mover.js';
-import type { Prisma } from '../../gen/client.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import { cancellable } from '../../operations/retry.js';
@@ -24,7 +23,7 @@ import type {
 } from '../../operations/step-executor.js';
 import { transferTimeMs, vacateTimeMs } from '../../operations/transfer-time.js';
 import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { forgetDepartures, leftBusy } from './departures.js';
 import { outcomeOf, summaryOf } from './plan-outcome.js';
@@ -92,9 +91,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       case undefined:
         return this.#conclude(context, options);
       case 'cordon':
-        return this.#cordon(work.nodeId, context);
       case 'uncordon':
-        return this.#uncordon(work.nodeId, context);
+        return this.#setCordon(work.action, work.nodeId, context);
       case 'remove-node':
         return this.#remove(work.nodeId, context);
       case 'power-off':
@@ -123,32 +121,23 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     const outcome = outcomeOf(work, await this.#steps(operationId, work));
     if (work.kind === 'drain' && outcome.notDone.length === 0)
       outcome.stays = await this.#left(work, outcome);
-    return {
-      result: outcome as unknown as Prisma.InputJsonObject,
-      settle: async (tx) => {
-        await this.#reopen(tx, work, outcome, requestedBy);
-      },
-    };
+    return { result: toJson(outcome), settle: (tx) => this.#reopen(tx, work, outcome, requestedBy) };
   }
 
-  async #cordon(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
+  async #setCordon(
+    action: 'cordon' | 'uncordon',
+    nodeId: string,
+    { requestedBy }: OperationContext,
+  ): Promise<StepOutcome> {
     const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
     if (!node) throw new DrvsError('NotFound', 'The node was removed meanwhile');
-    if (node.wantedState !== 'active') return { skipped: msg`${node.name} is already cordoned` };
+    if (action === 'cordon' && node.wantedState !== 'active')
+      return { skipped: msg`${node.name} is already cordoned` };
+    if (action === 'uncordon' && node.wantedState !== 'drained')
+      return { skipped: msg`${node.name} is not cordoned` };
     return {
       settle: async (tx) => {
-        await cordon(tx, nodeId, requestedBy);
-      },
-    };
-  }
-
-  async #uncordon(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
-    const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
-    if (!node) throw new DrvsError('NotFound', 'The node was removed meanwhile');
-    if (node.wantedState !== 'drained') return { skipped: msg`${node.name} is not cordoned` };
-    return {
-      settle: async (tx) => {
-        await uncordon(tx, nodeId, requestedBy);
+        await { cordon, uncordon }[action](tx, nodeId, requestedBy);
       },
     };
   }
@@ -163,12 +152,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       await this.power.switchOn(nodeId, { ...all, reopens: true });
       return {};
     }
-    const held = await this.database.unrestricted.slice.findMany({
-      where: { nodeId },
-      select: { drvm: { select: { name: true } } },
-    });
-    if (held.length > 0) {
-      const names = [...new Set(held.map(({ drvm }) => drvm.name))];
+    const names = await this.#drvmsOn(nodeId);
+    if (names.length > 0) {
       return {
         skipped: msg`${node} is not empty: ${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} there`,
       };
@@ -179,13 +164,10 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
 
   /** Its agent's credential ends with it. */
   async #remove(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
-    const node = await this.database.unrestricted.node.findUnique({
-      where: { id: nodeId },
-      include: { slices: { select: { drvm: { select: { name: true } } } } },
-    });
+    const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
     if (!node) return { skipped: 'the node is removed already' };
-    if (node.slices.length > 0) {
-      const names = [...new Set(node.slices.map(({ drvm }) => drvm.name))];
+    const names = await this.#drvmsOn(nodeId);
+    if (names.length > 0) {
       throw new DrvsError('StateConflict', msg`${node.name} still holds slices of ${names.join(', ')}`, {
         hint: msg`See what keeps them there: drvs plan drain ${node.name}`,
         details: { drvms: names },
@@ -294,7 +276,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       }
     }
     return {
-      result: outcome as unknown as Prisma.InputJsonObject,
+      result: toJson(outcome),
       event: {
         kind: `plan.${work.kind}`,
         ...(work.nodeId === null ? {} : { nodeId: work.nodeId, node: work.node }),
@@ -361,6 +343,13 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       where: { operationId, position: { lt: work.length } },
       orderBy: { position: 'asc' },
     });
+  }
+
+  /** The names of the DRVMs that have a slice on a node. */
+  async #drvmsOn(nodeId: string): Promise<string[]> {
+    const where = { slices: { some: { nodeId } } };
+    const drvms = await this.database.unrestricted.drvm.findMany({ where, select: { name: true } });
+    return [...new Set(drvms.map(({ name }) => name))];
   }
 }
 

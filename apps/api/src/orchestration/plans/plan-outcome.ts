@@ -98,16 +98,8 @@ function noteParking(
 }
 
 /** In a line, for the event. */
-export function summaryOf({
-  kind,
-  node,
-  moved,
-  slices,
-  resized,
-  nodes,
-  notDone,
-  parked = [],
-}: PlanOutcome): string {
+export function summaryOf(outcome: PlanOutcome): string {
+  const { kind, node, moved, slices, resized, nodes, notDone, parked = [] } = outcome;
   const parts = [
     counted(slices.length, 'slice', 'moved'),
     counted(moved.length, 'process', 'moved'),

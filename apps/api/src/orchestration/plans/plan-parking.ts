@@ -5,6 +5,7 @@ import { recordParkedPorts, recordReopenedPorts } from '../../cluster/slices/out
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import { DrvmCommandsService } from '../../drvms/lifecycle/drvm-commands.service.js';
+import { lockDrvm } from '../../drvms/model/drvm-view.js';
 import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/slice-changes/container-work.js';
 import { SliceChanges } from '../../drvms/slice-changes/slice-changes.js';
@@ -90,7 +91,7 @@ export class PlanParking {
     options: SliceChangeOptions,
   ): Promise<void> {
     const isStopped = await this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      await lockDrvm(tx, drvmId);
       await requireNothingUnderWay(tx, drvmId, options.operationId);
       if ((await tx.drvm.count({ where: { id: drvmId, wantedState: 'stopped' } })) === 0) return false;
       await sliceRepository.setParking(tx, { drvmId, nodeId, parking: null }, 'stopped');

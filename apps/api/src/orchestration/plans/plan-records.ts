@@ -7,8 +7,8 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import { type PlannedCluster } from './cluster-plan.js';
-import { type Observation } from './live-state.service.js';
+import type { PlannedCluster } from './cluster-plan.js';
+import type { Observation } from './live-state.service.js';
 import { basisOf, PLAN_GOOD_FOR_MS } from './plan-basis.js';
 
 const WITH_STATE = { operation: { select: { state: true } } } as const;
@@ -92,18 +92,10 @@ export class PlanRecords {
 }
 
 export function planView(row: PlanRow): ClusterPlanView {
-  const { id, kind, node, snapshot, steps, gain, cost, rejected, requestedBy, createdAt, operationId } = row;
+  const { createdAt, operationId } = row;
+  // The schema drops the columns that the view lacks.
   return ClusterPlanView.parse({
-    id,
-    kind,
-    node,
-    snapshot,
-    steps,
-    gain,
-    cost,
-    rejected,
-    origin: row.origin,
-    requestedBy,
+    ...row,
     createdAt: createdAt.toISOString(),
     expiresAt: new Date(createdAt.getTime() + PLAN_GOOD_FOR_MS).toISOString(),
     operation: operationId,

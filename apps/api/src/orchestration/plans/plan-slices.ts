@@ -23,7 +23,8 @@ import { cancellable, compensating, type RetryPolicy, retry } from '../../operat
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, toJson } from '../../platform/database/database.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { eachClass, fromAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
@@ -81,9 +82,7 @@ export class PlanSlices {
   /** What is held of CPU is not a plan's to change while lending is on, which gives it again after the change. */
   async resize(step: SliceResize, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
     const { drvmId, nodeId, drvm, node } = step;
-    const slice = await this.database.unrestricted.slice.findUnique({
-      where: { drvmId_nodeId: { drvmId, nodeId } },
-    });
+    const slice = await this.database.unrestricted.slice.findFirst({ where: { drvmId, nodeId } });
     if (!slice) return { skipped: msg`${drvm} is no longer on ${node}` };
     const guaranteed = guaranteedOf(slice);
     const isLending = await this.settings.get('lending.enabled');
@@ -159,10 +158,7 @@ export class PlanSlices {
         const text = `${isPart ? 'a part of ' : ''}the slice of ${drvm} moved from ${from} to ${to}: ${step.reason}`;
         await recordEvent(tx, {
           kind: step.action === 'move-slice' ? 'slice.moved' : 'slice.rebuilt',
-          tenantId: row.tenantId,
-          tenant: row.tenant.name,
-          drvmId,
-          drvm,
+          ...aboutDrvm(row),
           nodeId: toId,
           node: to,
           text,
@@ -253,9 +249,7 @@ export class PlanSlices {
     options: SliceChangeOptions,
   ): Promise<void> {
     await this.changes.resize({ drvmId, nodeId: toId, ...aim }, options);
-    const slice = await this.database.unrestricted.slice.findUnique({
-      where: { drvmId_nodeId: { drvmId, nodeId: toId } },
-    });
+    const slice = await this.database.unrestricted.slice.findFirst({ where: { drvmId, nodeId: toId } });
     if (slice && same(guaranteedOf(slice), aim.guaranteed)) return;
     throw new DrvsError('StateConflict', msg`the slice of ${drvm} on ${to} was changed meanwhile`, {
       hint: 'Plan again.',
@@ -301,7 +295,7 @@ export class PlanSlices {
   }
 
   async #remember(drvmId: string, operationId: string, position: number, aims: Aims): Promise<void> {
-    const output = JSON.parse(JSON.stringify({ aims, exchangedDrvmId: drvmId }));
+    const output = toJson({ aims, exchangedDrvmId: drvmId });
     await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 
@@ -334,16 +328,9 @@ export const whenFree = <T>(
 
 /** The changes were retried for as long as there was time, so the step is not retried. */
 function throwAsFinal(cause: unknown): never {
-  const {
-    code,
-    details,
-    texts: { message, hint },
-  } = DrvsError.from(cause);
-  throw new DrvsError(TRANSIENT_ERRORS.has(code) ? 'MigrationFailed' : code, message, {
-    hint,
-    details,
-    cause,
-  });
+  const { code, details, texts } = DrvsError.from(cause);
+  const finalCode = TRANSIENT_ERRORS.has(code) ? 'MigrationFailed' : code;
+  throw new DrvsError(finalCode, texts.message, { hint: texts.hint, details, cause });
 }
 
 const sizeOf = (slice: Parameters<typeof termsOf>[0]): Required<SliceSize> => sizeFrom(termsOf(slice));

@@ -1,11 +1,12 @@
 import { DrvsError, type PlannerKind } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { nodeRepository } from '../../cluster/nodes/node.repository.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { systemActor } from '../../platform/access/actor.js';
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
-import { LoadMarks } from './load-marks.js';
 import { PlanAdmission } from './plan-admission.js';
 import { PlanRecords } from './plan-records.js';
 import { type KeptSettings, modeOf, policyOf } from './planner-settings.js';
@@ -41,7 +42,6 @@ export class PlannerLoop extends RecurringService {
     private readonly database: Database,
     private readonly session: LedgerSession,
     private readonly settings: PlannerSettings,
-    private readonly marks: LoadMarks,
     private readonly plans: PlansService,
     private readonly admission: PlanAdmission,
     private readonly records: PlanRecords,
@@ -56,7 +56,10 @@ export class PlannerLoop extends RecurringService {
 
   async #roundAlone(nowMs: number, force: boolean, signal?: AbortSignal): Promise<void> {
     const kept = await this.settings.kept();
-    await this.marks.check(policyOf(kept));
+    // Plans act only on a load that has lasted, so each round notes since when nodes are hot or cold, and slices idle.
+    const { hotUtilisation, coldUtilisation, reallocate } = policyOf(kept);
+    await nodeRepository.markLoad(this.database.unrestricted, hotUtilisation, coldUtilisation);
+    await sliceRepository.markIdle(this.database.unrestricted, reallocate);
     for (const kind of ORDER) {
       if (signal?.aborted) return;
       if (modeOf(kept, kind) !== 'automatic') continue;

@@ -1,10 +1,9 @@
 import type { PlannerSettingsView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import type { Prisma } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, toJson } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
@@ -51,15 +50,13 @@ export class PlannerSettings {
         updatedBy: actorLabel(actor),
         updatedAt: new Date().toISOString(),
       };
-      await settingRepository.put(tx, KEY, after as unknown as Prisma.InputJsonObject);
+      await settingRepository.put(tx, KEY, toJson(after));
       await recordEvent(tx, {
         kind: 'policy.changed',
         text: `${actorLabel(actor)} changed the planner settings`,
         data: { by: actorLabel(actor) },
       });
-      await this.audit.append(tx, actor, 'policy.change', 'policy/planner', null, {
-        change: JSON.parse(JSON.stringify(change)) as Prisma.InputJsonValue,
-      });
+      await this.audit.append(tx, actor, 'policy.change', 'policy/planner', null, { change });
       return settingsView(after);
     });
   }

@@ -9,7 +9,6 @@ import { DrainPreviewService } from './drain-preview.service.js';
 import { DrainsController } from './drains.controller.js';
 import { DrainsService } from './drains.service.js';
 import { LiveStates } from './live-state.service.js';
-import { LoadMarks } from './load-marks.js';
 import { MendingController } from './mending.controller.js';
 import { PlanAdmission } from './plan-admission.js';
 import { PlanExecutor } from './plan-executor.js';
@@ -40,7 +39,6 @@ import { WhatIfService } from './what-if.service.js';
     DrainPreviewService,
     DrainsService,
     LiveStates,
-    LoadMarks,
     PlannerSettings,
     PlannerLoop,
     PlansService,

@@ -67,13 +67,7 @@ export class PlansService {
         hint: msg`Switch them on: drvs policy set ${request.kind}=manual`,
       });
     }
-    const node =
-      'node' in request
-        ? await this.database.as(actor, async (tx) => {
-            const { id, name } = await findNode(tx, request.node);
-            return { id, name };
-          })
-        : null;
+    const node = 'node' in request ? await this.database.as(actor, (tx) => findNode(tx, request.node)) : null;
     const wish = await this.#wish(request, node);
     const observed = await this.states.observe(actor);
     const seen = { ...(retriesPinned ? withoutPins(observed) : observed), leavesGpus };

@@ -1,4 +1,4 @@
-import { DrvsError, msg, type OperationKind } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, type OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -39,23 +39,17 @@ export class RefreshExecutor implements StepExecutor<RefreshStep> {
 
   plan(_kind: OperationKind, _slices: readonly PlannedSlice[], params: unknown): RefreshStep[] {
     const { nodes, builders } = RefreshWork.parse(params);
-    const steps = [
-      ...nodes.map(
-        (node) =>
-          ({ phase: 0, action: 'programs', name: msg`refresh the programs on ${node.name}`, node }) as const,
-      ),
-      ...builders.map(
-        (node) =>
-          ({
-            phase: 1,
-            action: 'image',
-            name: msg`rebuild the default guest image on ${node.name}`,
-            node,
-          }) as const,
-      ),
-      { phase: 2, action: 'report', name: 'collect the results' } as const,
-    ];
-    return steps.map((step, position) => ({ ...step, position, slice: null }));
+    const step = (
+      phase: number,
+      action: RefreshStep['action'],
+      name: Localizable,
+      node?: RefreshStep['node'],
+    ) => ({ phase, action, name, node, slice: null });
+    return [
+      ...nodes.map((node) => step(0, 'programs', msg`refresh the programs on ${node.name}`, node)),
+      ...builders.map((node) => step(1, 'image', msg`rebuild the default guest image on ${node.name}`, node)),
+      step(2, 'report', msg`collect the results`),
+    ].map((each, position) => ({ ...each, position }));
   }
 
   deadlineMs(): number {
@@ -75,8 +69,7 @@ export class RefreshExecutor implements StepExecutor<RefreshStep> {
     const { allowUntested } = RefreshWork.parse(context.params);
     const options = { signal: AbortSignal.any([signal, cancel]), timeoutMs: withinMs };
     try {
-      const agent = await this.links.reach(node!.id, node!.name);
-      const { result } = await agent.call('node.refresh', { what: action, allowUntested }, options);
+      const result = await this.links.call(node!, 'node.refresh', { what: action, allowUntested }, options);
       const lines = result.lines.map((line) => `${node!.name}: ${line}`);
       for (const line of lines) context.log(line);
       return { output: lines };

@@ -24,7 +24,7 @@ export function storableText(text: string, length = Number.POSITIVE_INFINITY): s
 }
 
 /** The details as stored: valid text, bounded in size, naming the token that acted. */
-export function auditDetails(actor: Actor, details: Prisma.InputJsonObject): Prisma.InputJsonObject {
+export function auditDetails(actor: Actor, details: object): Prisma.InputJsonObject {
   const stored = bounded(JSON.stringify(details));
   if (actor.tokenId === null) return stored;
   return { ...stored, viaToken: { id: actor.tokenId, owner: actor.owner ?? null } satisfies ViaToken };

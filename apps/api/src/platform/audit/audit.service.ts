@@ -1,7 +1,7 @@
 import { type AuditVerification, type AuditView, DrvsError, type Page } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
-import type { AuditEntry, Prisma } from '../../gen/client.js';
+import type { AuditEntry } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../access/actor.js';
 import { requirePermission } from '../access/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
@@ -29,7 +29,7 @@ export class AuditService {
     action: string,
     object: string,
     tenantId: string | null,
-    details: Prisma.InputJsonObject,
+    details: object,
   ): Promise<void> {
     await tx.$queryRawUnsafe(APPEND.text, ...valuesOf(actor, action, object, tenantId, details));
   }
@@ -40,7 +40,7 @@ export class AuditService {
     action: string,
     object: string,
     tenantId: string | null,
-    details: Prisma.InputJsonObject,
+    details: object,
   ): Promise<void> {
     await this.database.systemChange(APPEND, valuesOf(actor, action, object, tenantId, details));
   }
@@ -53,15 +53,14 @@ export class AuditService {
   async around<T>(
     actor: Actor,
     action: string,
-    object: string,
-    tenantId: string | null,
-    details: Prisma.InputJsonObject,
+    { subject: object, tenantId }: { subject: string; tenantId: string | null },
+    details: object,
     act: () => Promise<T>,
-    outcome: (result: T) => Prisma.InputJsonObject = () => ({}),
+    outcome: (result: T) => object = () => ({}),
   ): Promise<T> {
     await this.record(actor, `${action}.requested`, object, tenantId, details);
     // The caller must learn what really happened, or it would repeat an action that succeeded.
-    const conclude = (name: string, more: Prisma.InputJsonObject): Promise<void> =>
+    const conclude = (name: string, more: object): Promise<void> =>
       this.record(actor, name, object, tenantId, { ...details, ...more }).catch((error: unknown) =>
         this.#logger.error(`${name} of ${object} was not recorded: ${DrvsError.from(error).message}`),
       );
@@ -115,7 +114,7 @@ function valuesOf(
   action: string,
   object: string,
   tenantId: string | null,
-  details: Prisma.InputJsonObject,
+  details: object,
 ): unknown[] {
   const stored = JSON.stringify(auditDetails(actor, details));
   return [actorLabel(actor), action, storableText(object, MAX_OBJECT_LENGTH), tenantId, stored];

@@ -1,14 +1,9 @@
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg, valueOr } from '@drvs/contracts';
 import { Cron } from 'croner';
 
 /** Whether a name is one that the time zone database knows. */
 export function isTimeZone(name: string): boolean {
-  try {
-    new Intl.DateTimeFormat('en-GB', { timeZone: name });
-    return true;
-  } catch {
-    return false;
-  }
+  return valueOr(() => Boolean(new Intl.DateTimeFormat('en', { timeZone: name })), false);
 }
 
 /** A run that is seen no later than this after its time is in time. */

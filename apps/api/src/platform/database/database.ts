@@ -152,6 +152,21 @@ export class Database implements OnApplicationShutdown {
     });
   }
 
+  /** A transaction for statements that Prisma cannot send, such as prepared ones. It is not retried. */
+  async plainTransaction(work: (client: pg.PoolClient) => Promise<void>): Promise<void> {
+    const client = await this.pool.connect();
+    try {
+      await client.query('BEGIN');
+      await work(client);
+      await client.query('COMMIT');
+    } catch (error) {
+      await client.query('ROLLBACK').catch(() => undefined);
+      throw error;
+    } finally {
+      client.release();
+    }
+  }
+
   async ping(): Promise<void> {
     await this.pool.query('SELECT 1');
   }
@@ -160,10 +175,8 @@ export class Database implements OnApplicationShutdown {
     await this.#client.$disconnect();
     await this.#reads.end();
     await this.#changes.end();
-    if (!this.#systemChanges.ended) await this.#systemChanges.end();
-    if (!this.#flusher.ended) await this.#flusher.end();
-    if (!this.heartbeatPool.ended) await this.heartbeatPool.end();
-    if (!this.pool.ended) await this.pool.end();
+    for (const pool of [this.#systemChanges, this.#flusher, this.heartbeatPool, this.pool])
+      if (!pool.ended) await pool.end();
   }
 }
 
@@ -178,3 +191,6 @@ async function retried<T>(work: () => Promise<T>): Promise<T> {
     }
   }
 }
+
+/** A value as a JSON column stores it. */
+export const toJson = (value: object): Prisma.InputJsonObject => JSON.parse(JSON.stringify(value));

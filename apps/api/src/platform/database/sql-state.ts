@@ -1,3 +1,4 @@
+import { DrvsError, type Localizable } from '@drvs/contracts';
 /** SQLSTATEs that the ledger raises (see prisma/code). */
 export const CAPACITY_EXCEEDED = 'DR001';
 export const EXCLUSIVITY_VIOLATED = 'DR002';
@@ -69,3 +70,11 @@ export function violates(error: unknown, constraint: string): boolean {
 function describe(error: unknown): string {
   return [...causes(error)].map((level) => `${level.message ?? ''} ${JSON.stringify(level)}`).join(' ');
 }
+
+/** For `catch`: reports a unique violation as a name that is taken. */
+export const alreadyExists =
+  (message: Localizable, hint?: Localizable) =>
+  (cause: unknown): never => {
+    if (sqlState(cause) !== UNIQUE_VIOLATION) throw cause;
+    throw new DrvsError('AlreadyExists', message, { field: 'name', hint, cause });
+  };

@@ -1,10 +1,5 @@
-import { DrvsError } from '@drvs/contracts';
+import { fallback } from '../errors/fallback.js';
 
-export async function orNull<T>(read: () => Promise<T>): Promise<T | null> {
-  try {
-    return await read();
-  } catch (error) {
-    if (error instanceof DrvsError && error.code === 'NotFound') return null;
-    throw error;
-  }
+export function orNull<T>(read: () => Promise<T>): Promise<T | null> {
+  return Promise.try(read).catch(fallback(null, 'NotFound'));
 }

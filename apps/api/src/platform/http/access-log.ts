@@ -4,9 +4,8 @@ import { parseRequestId, REQUEST_ID_HEADER } from '@drvs/contracts';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from 'pino';
 import { actorLabel } from '../access/actor.js';
+import { READS } from '../access/current-actor.js';
 import { enterRequest } from '../access/request-id.js';
-
-const READS = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
  * One line for each request: at `info` for changes and refusals, at `warn` for what failed here, at `debug` for reads. Its id is

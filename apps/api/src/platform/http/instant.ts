@@ -1,6 +1,6 @@
-import { valueOr } from '@drvs/contracts';
 import { InputError, parseEnd, parseInstant, parseStart } from '@drvs/input';
 import { z } from 'zod';
+import { isTimeZone } from '../background-jobs/due-times.js';
 
 /** A date or time in a query, in the forms that the CLI takes. */
 export const Instant = z
@@ -36,10 +36,4 @@ export const EndTime = timeOrDate(parseEnd).describe(
   "A time, or a date for the end of that day in the API's time zone",
 );
 
-export const TimeZone = z
-  .string()
-  .max(64)
-  .refine(
-    (timeZone) => valueOr(() => Boolean(new Intl.DateTimeFormat('en', { timeZone })), false),
-    'expected a time zone such as Europe/Madrid',
-  );
+export const TimeZone = z.string().max(64).refine(isTimeZone, 'expected a time zone such as Europe/Madrid');
