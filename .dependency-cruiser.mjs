@@ -181,9 +181,12 @@ export default {
     })),
     {
       name: 'api-folders-are-listed',
-      comment: 'Add a new folder of the API to apiLayers.',
+      comment: 'Add a new folder of the API to apiLayers. Only its module may be directly in a layer.',
       severity: 'error',
-      from: { path: `${API}[^/]+/`, pathNot: apiFolders.map((folder) => API + folder) },
+      from: {
+        path: `${API}[^/]+/(?![^/]+\\.module\\.ts$)`,
+        pathNot: apiFolders.map((folder) => API + folder),
+      },
       to: {},
     },
     {

@@ -22,36 +22,18 @@ import { SharingModule } from './drvms/sharing/sharing.module.js';
 import { TemplatesModule } from './drvms/templates/templates.module.js';
 import { EnvironmentsModule } from './environments/environments.module.js';
 import { AuthModule } from './identity/auth/auth.module.js';
-import { DepartmentsModule } from './identity/departments/departments.module.js';
-import { FirstStartModule } from './identity/first-start/first-start.module.js';
-import { GroupsModule } from './identity/groups/groups.module.js';
+import { IdentityModule } from './identity/identity.module.js';
 import { LinksModule } from './identity/links/links.module.js';
-import { QuotaRequestsModule } from './identity/quota-requests/quota-requests.module.js';
-import { SessionsModule } from './identity/sessions/sessions.module.js';
-import { SingleSignOnModule } from './identity/single-sign-on/single-sign-on.module.js';
-import { TenantsModule } from './identity/tenants/tenants.module.js';
-import { TokensModule } from './identity/tokens/tokens.module.js';
-import { TotpModule } from './identity/totp/totp.module.js';
-import { UsersModule } from './identity/users/users.module.js';
 import { ImagesModule } from './images/images.module.js';
-import { ApplicationsModule } from './interactive/applications/applications.module.js';
-import { GatewaysModule } from './interactive/gateways/gateways.module.js';
-import { PortsModule } from './interactive/ports/ports.module.js';
-import { SshModule } from './interactive/ssh/ssh.module.js';
+import { InteractiveModule } from './interactive/interactive.module.js';
 import { JobLoansModule } from './jobs/loans/job-loans.module.js';
 import { ProjectsModule } from './jobs/projects/projects.module.js';
 import { JobQueueModule } from './jobs/queue/job-queue.module.js';
-import { AlertsModule } from './monitoring/alerts/alerts.module.js';
 import { ClusterHistory } from './monitoring/cluster-map/cluster-history.service.js';
 import { ClusterMaps } from './monitoring/cluster-map/cluster-map.service.js';
-import { DiagnosisModule } from './monitoring/diagnosis/diagnosis.module.js';
-import { EnergyModule } from './monitoring/energy/energy.module.js';
-import { EventStreamModule } from './monitoring/event-stream/event-stream.module.js';
-import { HealthModule } from './monitoring/health/health.module.js';
 import { MetricsModule } from './monitoring/metrics/metrics.module.js';
-import { PoolsModule } from './monitoring/pools/pools.module.js';
+import { MonitoringModule } from './monitoring/monitoring.module.js';
 import { TelemetryModule } from './monitoring/telemetry/telemetry.module.js';
-import { UsageModule } from './monitoring/usage/usage.module.js';
 import { WebhooksModule } from './monitoring/webhooks/webhooks.module.js';
 import { OperationsModule } from './operations/operations.module.js';
 import { FailureModule } from './orchestration/failure/failure.module.js';
@@ -87,44 +69,30 @@ export class AppModule {
         AuditModule,
         AuthModule,
         EventsModule,
-        FirstStartModule,
+        IdentityModule,
         SettingsModule,
-        SingleSignOnModule,
         RateLimitsModule,
-        HealthModule,
+        MonitoringModule,
         JobsModule,
         ApiProcessesModule,
         TlsModule,
         RetentionModule,
         MetricsModule,
-        TenantsModule,
-        QuotaRequestsModule,
-        UsersModule,
         LinksModule,
-        SessionsModule,
-        TotpModule,
-        TokensModule,
         NodesModule,
         DevicesModule,
         AllocationsModule,
         DrvmsModule,
         TelemetryModule,
-        UsageModule,
-        DiagnosisModule,
         AgentsModule,
         LeasesModule,
         TemplatesModule,
         SharingModule,
         CoursesModule,
-        GroupsModule,
         OperationsModule,
         ProcessesModule,
         ConsolesModule,
-        PortsModule,
-        ApplicationsModule,
-        SshModule,
-        GatewaysModule,
-        DepartmentsModule,
+        InteractiveModule,
         FilesModule,
         JobQueueModule,
         PeopleModule,
@@ -136,17 +104,13 @@ export class AppModule {
         ExpiryModule,
         ImagesModule,
         EnvironmentsModule,
-        PoolsModule,
         PlansModule,
         MaintenanceModule,
-        EnergyModule,
         PowerModule,
         FailureModule,
         SchedulesModule,
         ReconfigureModule,
-        EventStreamModule,
         WebhooksModule,
-        AlertsModule,
         MailModule,
         RunsModule,
         QuarantineModule,

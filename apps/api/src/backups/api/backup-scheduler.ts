@@ -1,4 +1,3 @@
-import { DrvsError } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { BACKUP_KINDS, CONTROL_PLANE } from '../../drvms/lifecycle/backup-work.js';
@@ -9,6 +8,7 @@ import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
 import { unconfirmedRestore } from '../../platform/database/restore-detection.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { DEFAULT_SCHEDULE, scheduledSubjects } from '../repository/active-schedule.js';
 import { BackupCatalog, backupViewOf } from '../repository/backup-catalog.js';
@@ -107,19 +107,12 @@ export class BackupScheduler extends RecurringService {
   }
 
   /** False when the DRVM is busy or gone. */
-  async #begin(subject: string): Promise<boolean> {
+  #begin(subject: string): Promise<boolean> {
     const controlPlane = subject === CONTROL_PLANE;
-    try {
-      await this.backups.create(
-        SCHEDULER,
-        { drvm: controlPlane ? undefined : subject, controlPlane, verify: true },
-        { isScheduled: true },
-      );
-      return true;
-    } catch (error) {
-      if (['OperationUnderWay', 'NotFound'].includes(DrvsError.from(error).code)) return false;
-      throw error;
-    }
+    const request = { drvm: controlPlane ? undefined : subject, controlPlane, verify: true };
+    return this.backups
+      .create(SCHEDULER, request, { isScheduled: true })
+      .then(() => true, fallback(false, 'OperationUnderWay', 'NotFound'));
   }
 }
 

@@ -10,7 +10,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../../drvms/lifecycle/backup-work.js';
 import { DrvmsService } from '../../drvms/lifecycle/drvms.service.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../../drvms/model/drvm-view.js';
+import { CHANGING_DRVM, type DrvmRow, findLockedDrvm, onDrvm } from '../../drvms/model/drvm-view.js';
 import { requireNothingUnderWay } from '../../drvms/slice-changes/change-records.js';
 import type { Backup, Prisma } from '../../gen/client.js';
 import { type OperationRequest, OperationsService } from '../../operations/operations.service.js';
@@ -123,11 +123,15 @@ export class BackupsService {
       requireAllNodes(target);
       requireFit(manifest, target);
     }
-    return this.#start(actor, 'backup.restore', async (tx) => ({
-      kind: 'drvm.restore',
-      ...onDrvm(await lockDrvm(tx, target.id)),
-      params: { backup: id, ifLost: ifLost === true, ifNewest },
-    }));
+    return this.#start(actor, 'backup.restore', async (tx) => {
+      const drvm = await findLockedDrvm(tx, target.id);
+      await requireNothingUnderWay(tx, drvm.id, null);
+      return {
+        kind: 'drvm.restore',
+        ...onDrvm(drvm),
+        params: { backup: id, ifLost: ifLost === true, ifNewest },
+      };
+    });
   }
 
   async #startOn(actor: Actor, id: string, kind: Work['kind'], action: string): Promise<OperationView> {
@@ -184,20 +188,11 @@ function ofDrvm(reference: string): Prisma.BackupWhereInput {
   return { tenant, drvm };
 }
 
-async function lockDrvm(tx: Transaction, id: string): Promise<DrvmRow> {
-  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-  await requireNothingUnderWay(tx, id, null);
-  return findDrvm(tx, id);
-}
-
 /** The backup of a running `linux` DRVM follows its primary, so it may be requested while a drain changes the slices. */
 async function lockForBackup(tx: Transaction, id: string): Promise<DrvmRow> {
-  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-  const drvm = await findDrvm(tx, id);
+  const drvm = await findLockedDrvm(tx, id);
   const followsPrimary = drvm.wantedState === 'running' && capabilitiesOf(drvm.dvos).slurmJobs;
-  const ownOperations = await tx.operation.count({
-    where: { drvmId: id, state: { in: ['queued', 'running'] }, kind: { startsWith: 'drvm.' } },
-  });
+  const ownOperations = await tx.operation.count({ where: { drvmId: id, ...CHANGING_DRVM } });
   if (!followsPrimary || ownOperations > 0) await requireNothingUnderWay(tx, id, null);
   return drvm;
 }

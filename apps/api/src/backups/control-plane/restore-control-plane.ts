@@ -9,6 +9,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { Restic, unreadableSnapshots } from '../repository/restic.js';
 import { type Manifest, manifestsIn, mayHideNewer, readBackup } from '../repository/stored-backup.js';
+import { piecesOfBatch } from '../repository/tar.js';
 import { AUDIT_FOLDER, DUMP_NAME, SECRET_NAME, withScratchFolder } from './control-plane.js';
 import { runPostgresClient } from './postgres-client.js';
 
@@ -116,12 +117,10 @@ function choose(all: readonly Manifest[], id: string | undefined): Manifest {
 }
 
 function unpack(restic: Restic, manifest: Manifest, folder: string): Promise<void> {
-  return readBackup(restic, manifest, async ({ pieces, body }) => {
-    let at = 0;
-    for (const { entry, length } of pieces) {
+  return readBackup(restic, manifest, async (batch) => {
+    for (const { entry, bytes } of piecesOfBatch(batch)) {
       if (entry.path === DUMP_NAME || entry.path === SECRET_NAME || dirname(entry.path) === AUDIT_FOLDER)
-        await appendFile(join(folder, entry.path), body.subarray(at, at + length));
-      at += length;
+        await appendFile(join(folder, entry.path), bytes);
     }
   });
 }

@@ -26,20 +26,14 @@ import { DrvmConditions } from '../conditions/drvm-conditions.js';
 import { MemoryRequests, memoryRequestOf } from '../conditions/memory-requests.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { RunRecorder } from '../runs/run-recorder.js';
+import { CpuMeter } from './cpu-meter.js';
 import { recordDiskUse } from './disk-use.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
 import { queueJobMail } from './job-mail.js';
 import { recordReplicaReports } from './replica-reports.js';
 import { recordStorageVersions } from './storage-versions.js';
 
-interface CpuReading {
-  cpuMs: number;
-  /** By this process's own clock. */
-  at: number;
-  /** Used on the way to it, in thousandths of a vCPU. */
-  milli: number;
-}
-
+/** A limit is enforced per tenth of a second, and lending goes by a few hundredths of the CPU that is held. */
 const MIN_MEASURED_MS = 500;
 const MAX_DETAIL_LENGTH = 1_000;
 
@@ -52,7 +46,7 @@ interface Report {
 /** Writes the agents' reports to the ledger. */
 @Injectable()
 export class NodeReports {
-  readonly #readings = new Map<string, CpuReading>();
+  readonly #cpu = new CpuMeter(MIN_MEASURED_MS);
   readonly #beats = new HeartbeatBatch<Report>(async (reports) => {
     await this.#writeReports([...reports]);
     return new Set(reports.keys());
@@ -110,7 +104,9 @@ export class NodeReports {
         drvm_id: container.drvmId,
         state: container.state,
         isolation: container.isolation,
-        used_cpu_milli: this.#cpuMilli(`${nodeId}/${container.drvmId}`, container.cpuMs, receivedAt),
+        used_cpu_milli: Math.round(
+          this.#cpu.read(`${nodeId}/${container.drvmId}`, container.cpuMs, receivedAt),
+        ),
         used_memory_mib: Math.round(container.residentBytes / 1_048_576),
         processes: container.processes,
         applied_generation: container.generation,
@@ -156,22 +152,6 @@ export class NodeReports {
       ),
     );
     if (primaries.length > 0) await drvmRepository.recordPrimaries(this.database.pool, primaries);
-  }
-
-  /**
-   * Milli-vCPU used since the reading before; a container that was started anew begins at nought. Reckoned by when reports
-   * came in, not by when they are written, and over no shorter a time than says something: a limit is kept by the tenth of a
-   * second, and whoever lends CPU goes by a few hundredths of what is held.
-   */
-  #cpuMilli(key: string, cpuMs: number, receivedAt: number): number {
-    const before = this.#readings.get(key);
-    if (before && receivedAt - before.at < MIN_MEASURED_MS) return before.milli;
-    const milli =
-      before && cpuMs >= before.cpuMs
-        ? Math.round(((cpuMs - before.cpuMs) / (receivedAt - before.at)) * 1_000)
-        : 0;
-    this.#readings.set(key, { cpuMs, at: receivedAt, milli });
-    return milli;
   }
 
   async inventory(nodeId: string, nodeName: string, inventory: NodeInventory): Promise<void> {

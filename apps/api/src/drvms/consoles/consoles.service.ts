@@ -24,13 +24,13 @@ export class ConsolesService {
   ) {}
 
   async list(actor: Actor, drvm: string): Promise<ConsoleRow[]> {
-    requirePermission(actor, 'process:read');
-    return (await this.primary.call(await this.primary.find(actor, drvm, 'view'), 'console.list', {})).result;
+    return (await this.primary.call(await this.primary.authorize(actor, drvm, 'view'), 'console.list', {}))
+      .result;
   }
 
   async open(actor: Actor, drvm: string, request: Omit<OpenConsole, 'user' | 'avoid'>): Promise<ConsoleRow> {
     requirePermission(actor, 'process:write');
-    const found = await this.primary.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm);
     const avoid = nodesToAvoid(found);
     if (request.node !== null) requireOpen(closedNodes(found), request.node, 'node');
     const params = { ...request, login: request.login ?? true, user: await this.#personOf(actor), avoid };
@@ -46,8 +46,7 @@ export class ConsolesService {
   }
 
   async close(actor: Actor, drvm: string, console: number): Promise<void> {
-    requirePermission(actor, 'process:write');
-    const found = await this.primary.find(actor, drvm, 'use');
+    const found = await this.primary.authorize(actor, drvm, 'use');
     await this.audit.around(actor, 'console.close', onDrvm(found), { console }, () =>
       this.primary.call(found, 'console.close', { console }),
     );
@@ -55,8 +54,7 @@ export class ConsolesService {
 
   /** @throws DrvsError NotFound when there is no such console */
   async ticket(actor: Actor, drvm: string, console: number): Promise<ConsoleTicket> {
-    requirePermission(actor, 'process:write');
-    const found = await this.primary.find(actor, drvm, 'use');
+    const found = await this.primary.authorize(actor, drvm, 'use');
     const { result } = await this.primary.call(found, 'console.list', {});
     if (!result.some((row) => row.console === console)) {
       throw new DrvsError('NotFound', msg`There is no console ${console} in ${found.name}`, {
@@ -85,8 +83,7 @@ export class ConsolesService {
         hint: 'Ask for another one, and open the WebSocket with that.',
       });
     }
-    requirePermission(actor, 'process:write');
-    return { drvm: await this.primary.find(actor, row.drvm_id, 'use'), console: row.console };
+    return { drvm: await this.primary.authorize(actor, row.drvm_id, 'use'), console: row.console };
   }
 
   /** Who has made a token finds the same home directory by it as in the portal. */

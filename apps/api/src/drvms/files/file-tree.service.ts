@@ -94,7 +94,7 @@ export class FileTreeService {
     modes: ModeRule = keepModes ? 'copy' : 'exact',
   ): Promise<void> {
     requirePermission(actor, 'file:write');
-    const found = await this.primary.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm);
     const details =
       entries.length === 1
         ? { path: `${path.replace(/\/$/, '')}/${entries[0]!.path}` }

@@ -208,7 +208,7 @@ export class FilesService {
 
   writable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:write');
-    return this.primary.use(actor, drvm, 'use');
+    return this.primary.use(actor, drvm);
   }
 }
 

@@ -44,8 +44,7 @@ export class GuestsService {
   }
 
   async list(actor: Actor, drvm: string): Promise<GuestRow[]> {
-    requirePermission(actor, 'process:read');
-    const found = await this.primary.find(actor, drvm, 'view');
+    const found = await this.primary.authorize(actor, drvm, 'view');
     requireFeature(found.dvos, 'guests');
     return (await this.primary.call(found, 'guest.list', {})).result;
   }
@@ -60,7 +59,7 @@ export class GuestsService {
     requirePermission(actor, 'process:write');
     if (action === 'reset') requirePermission(actor, 'file:write');
     requireFeature((await this.primary.find(actor, drvm, 'use')).dvos, 'guests');
-    const found = await this.primary.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm);
     const params = { guest, action, ...(force && { force }) };
     const row = await this.#change(
       actor,
@@ -125,13 +124,13 @@ export class GuestsService {
     requirePermission(actor, 'file:write');
     let found = await this.primary.find(actor, drvm, 'use');
     // The saved memory of a guest belongs to its disk as that is now.
-    if (found.suspendedAt !== null) found = await this.primary.use(actor, drvm, 'use');
+    if (found.suspendedAt !== null) found = await this.primary.use(actor, drvm);
     refuseSuspended(found);
     const call = (): Promise<object> =>
       this.disks.call(found, 'guest.snapshot', params).catch(async (error: unknown) => {
         // The first use of a DRVM on demand creates its disks.
         if (!found.onDemand || DrvsError.from(error).details?.reason !== 'never-booted') throw error;
-        return this.disks.call(await this.primary.use(actor, drvm, 'use'), 'guest.snapshot', params);
+        return this.disks.call(await this.primary.use(actor, drvm), 'guest.snapshot', params);
       });
     return { name: params.name, ...(await this.#change(actor, found, 'guest.snapshot', params, call)) };
   }

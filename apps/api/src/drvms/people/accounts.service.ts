@@ -15,7 +15,6 @@ import { Injectable } from '@nestjs/common';
 import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
@@ -38,8 +37,7 @@ export class AccountsService {
   ) {}
 
   async list(actor: Actor, reference: string): Promise<AccountView[]> {
-    requirePermission(actor, 'process:read');
-    const drvm = await this.primary.find(actor, reference, 'view');
+    const drvm = await this.primary.authorize(actor, reference, 'view');
     if (!peopleSettingsOf(drvm.request).accounts) return [];
     return this.#viewsOf(drvm, (await this.primary.call(drvm, 'account.list', {})).result);
   }
@@ -49,8 +47,7 @@ export class AccountsService {
    * A complete one cannot be undone, as all people could then read all homes.
    */
   async convert(actor: Actor, reference: string): Promise<DrvmView> {
-    requirePermission(actor, 'process:write');
-    const found = await this.primary.find(actor, reference, 'manage');
+    const found = await this.primary.authorize(actor, reference, 'manage');
     const { id, name, dvos, tenantId } = found;
     requireFeature(dvos, 'slurmJobs');
     if (peopleSettingsOf(found.request).accounts) return drvmViewOf(found);
@@ -88,8 +85,7 @@ export class AccountsService {
   }
 
   async reassign(actor: Actor, reference: string, name: string, action: AccountAction): Promise<AccountView> {
-    requirePermission(actor, 'process:write');
-    const drvm = await this.primary.find(actor, reference, 'manage');
+    const drvm = await this.primary.authorize(actor, reference, 'manage');
     requireFeature(drvm.dvos, 'slurmJobs');
     const personId = action === 'retire' ? null : await this.#userNamed(name, drvm);
     const { result } = await this.audit.around(actor, `account.${action}`, onDrvm(drvm), { name }, () =>
@@ -105,8 +101,7 @@ export class AccountsService {
     name: string,
     limitMiB: number | null,
   ): Promise<AccountView> {
-    requirePermission(actor, 'process:write');
-    const drvm = await this.primary.find(actor, reference, 'manage');
+    const drvm = await this.primary.authorize(actor, reference, 'manage');
     requireDiskLimits(drvm);
     const { result } = await this.audit.around(actor, 'account.limit', onDrvm(drvm), { name, limitMiB }, () =>
       this.primary.call(drvm, 'account.limitDisk', { name, limitMiB }),

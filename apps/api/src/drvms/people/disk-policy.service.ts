@@ -2,7 +2,6 @@ import { DiskPolicy, DrvsError, msg, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { peopleSettingsOf, setPeopleSetting } from '../access/drvm-people.js';
@@ -21,14 +20,12 @@ export class DiskPolicyService {
   ) {}
 
   async show(actor: Actor, reference: string): Promise<DiskPolicy> {
-    requirePermission(actor, 'process:read');
-    const { request } = await this.primary.find(actor, reference, 'view');
+    const { request } = await this.primary.authorize(actor, reference, 'view');
     return { defaultLimitMiB: peopleSettingsOf(request).personalDiskMiB ?? null };
   }
 
   async replace(actor: Actor, reference: string, policy: DiskPolicy): Promise<DiskPolicy> {
-    requirePermission(actor, 'process:write');
-    const drvm = await this.primary.find(actor, reference, 'manage');
+    const drvm = await this.primary.authorize(actor, reference, 'manage');
     const { id, name, tenantId, slices } = drvm;
     requireDiskLimits(drvm);
     await this.database.system(async (tx) => {

@@ -2,7 +2,6 @@ import { DrvsError, QueuePolicy, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { mergeEdits } from '../../platform/graphql/merge-edits.js';
@@ -21,8 +20,7 @@ export class JobPolicyService {
   ) {}
 
   async show(actor: Actor, reference: string): Promise<QueuePolicy> {
-    requirePermission(actor, 'process:read');
-    const { dvos, request } = await this.primary.find(actor, reference, 'view');
+    const { dvos, request } = await this.primary.authorize(actor, reference, 'view');
     requireFeature(dvos, 'slurmJobs');
     return peopleSettingsOf(request).queue ?? {};
   }
@@ -34,8 +32,7 @@ export class JobPolicyService {
     given: QueuePolicy,
     base?: QueuePolicy,
   ): Promise<QueuePolicy> {
-    requirePermission(actor, 'process:write');
-    const { id, name, dvos, tenantId, slices } = await this.primary.find(actor, reference, 'manage');
+    const { id, name, dvos, tenantId, slices } = await this.primary.authorize(actor, reference, 'manage');
     requireFeature(dvos, 'slurmJobs');
     const stored = await this.database.system(async (tx) => {
       await requireNotQuarantined(tx, id);

@@ -1,7 +1,6 @@
 import { DrvsError, type InputStatus } from '@drvs/contracts';
 import { Injectable, Logger, type OnModuleDestroy } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { PrimaryService } from './primary.service.js';
 
 /** How long a process keeps waiting for a client whose connection has closed. */
@@ -27,8 +26,7 @@ export class AttachmentService implements OnModuleDestroy {
     drvm: string,
     request: { pid: number; offset: number; close: boolean },
   ): Promise<void> {
-    requirePermission(actor, 'process:write');
-    await this.primary.call(await this.primary.find(actor, drvm, 'use'), 'process.acknowledge', request);
+    await this.primary.call(await this.primary.authorize(actor, drvm, 'use'), 'process.acknowledge', request);
   }
 
   /** When nothing fits, waits some seconds for the process to read. */
@@ -39,8 +37,7 @@ export class AttachmentService implements OnModuleDestroy {
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<InputStatus> {
-    requirePermission(actor, 'process:write');
-    const found = await this.primary.find(actor, drvm, 'use');
+    const found = await this.primary.authorize(actor, drvm, 'use');
     if (body.length > 0)
       await this.primary.call(found, 'process.awaitInputRoom', { pid: request.pid }, { signal });
     return (await this.primary.call(found, 'process.input', request, { body, signal })).result;
@@ -54,8 +51,7 @@ export class AttachmentService implements OnModuleDestroy {
     hungUp: AbortSignal,
     read: () => Promise<T>,
   ): Promise<T> {
-    requirePermission(actor, 'process:write');
-    const { id } = await this.primary.find(actor, drvm, 'use');
+    const { id } = await this.primary.authorize(actor, drvm, 'use');
     try {
       const result = await read();
       this.#detachLater(actor, id, pid, 0);

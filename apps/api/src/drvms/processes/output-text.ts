@@ -1,3 +1,4 @@
+import { PassThrough } from 'node:stream';
 import type { Actor } from '../../platform/access/actor.js';
 import type { OutputPiece, ProcessesService } from './processes.service.js';
 import type { Output, OutputChunk } from './processes.types.js';
@@ -58,14 +59,16 @@ export async function* outputChunks(
   signal: AbortSignal,
 ): AsyncGenerator<OutputChunk> {
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
-  const gate = new Handover<OutputChunk>(signal);
+  const chunks = new PassThrough({ objectMode: true, highWaterMark: 1, signal });
+  const give = (chunk: OutputChunk): Promise<void> =>
+    new Promise((resolve, reject) => chunks.write(chunk, (error) => (error ? reject(error) : resolve())));
   const ended = processes
     .output(
       actor,
       drvm,
       { pid, offset, follow: true },
       ({ stream, offset: at, bytes }) =>
-        gate.give({
+        give({
           stream,
           offset: at,
           nextOffset: at + bytes.length,
@@ -76,7 +79,7 @@ export async function* outputChunks(
       signal,
     )
     .then(({ exit, nextOffset }) =>
-      gate.give({
+      give({
         stream: 'stdout',
         offset: nextOffset,
         nextOffset,
@@ -85,50 +88,8 @@ export async function* outputChunks(
         signal: exit?.signal ?? null,
       }),
     )
-    .finally(() => gate.close());
+    .finally(() => chunks.end());
   ended.catch(() => undefined);
-  yield* gate.taken();
+  yield* chunks;
   await ended;
-}
-
-/** One value at a time from a giver to a taker, who wait for each other. */
-class Handover<T> {
-  #value: { value: T; taken: () => void } | null = null;
-  #wake: (() => void) | null = null;
-  #isClosed = false;
-
-  constructor(private readonly signal: AbortSignal) {
-    signal.addEventListener('abort', () => this.close(), { once: true });
-  }
-
-  give(value: T): Promise<void> {
-    this.signal.throwIfAborted();
-    return new Promise((taken) => {
-      this.#value = { value, taken };
-      this.#wake?.();
-    });
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#wake?.();
-  }
-
-  async *taken(): AsyncGenerator<T> {
-    for (;;) {
-      const given = this.#value;
-      if (given) {
-        this.#value = null;
-        yield given.value;
-        given.taken();
-      } else if (this.#isClosed) {
-        return;
-      } else {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
-        this.#wake = null;
-      }
-    }
-  }
 }

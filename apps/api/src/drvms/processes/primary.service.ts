@@ -14,6 +14,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Database } from '../../platform/database/database.js';
 import { accessTo, requireAccess } from '../../platform/grants/drvm-access.js';
@@ -74,14 +75,20 @@ export class PrimaryService {
     return found;
   }
 
+  /** As `find`, for the processes of a DRVM: the actor's role must also allow reading or changing processes. */
+  async authorize(actor: Actor, reference: string, needed: 'view' | 'use' | 'manage'): Promise<DrvmRow> {
+    requirePermission(actor, needed === 'view' ? 'process:read' : 'process:write');
+    return this.find(actor, reference, needed);
+  }
+
   /** Of a row from `find`. Undefined where the DRVM does not tell its people apart. */
   askerOf(drvm: DrvmRow): Asker | undefined {
     return this.#askers.get(drvm);
   }
 
   /** As `find`, and a DRVM on demand is started first if the actor may use it. */
-  async use(actor: Actor, reference: string, needed: 'view' | 'use'): Promise<DrvmRow> {
-    return this.#started(actor, await this.find(actor, reference, needed));
+  async use(actor: Actor, reference: string): Promise<DrvmRow> {
+    return this.#started(actor, await this.find(actor, reference, 'use'));
   }
 
   /** As `use`, for reading files. Those in a storage pool need no start. */

@@ -70,19 +70,16 @@ export class ProcessesService {
   ) {}
 
   async list(actor: Actor, drvm: string): Promise<ProcessRow[]> {
-    requirePermission(actor, 'process:read');
-    return this.#list(await this.primary.find(actor, drvm, 'view'));
+    return this.#list(await this.primary.authorize(actor, drvm, 'view'));
   }
 
   async listEnded(actor: Actor, drvm: string): Promise<ProcessRow[]> {
-    requirePermission(actor, 'process:read');
-    const found = await this.primary.find(actor, drvm, 'view');
+    const found = await this.primary.authorize(actor, drvm, 'view');
     return (await this.primary.call(found, 'process.listEnded', { limit: MAX_ENDED_LISTED })).result;
   }
 
   async show(actor: Actor, drvm: string, pid: number): Promise<ProcessRow> {
-    requirePermission(actor, 'process:read');
-    return this.#show(await this.primary.find(actor, drvm, 'view'), pid);
+    return this.#show(await this.primary.authorize(actor, drvm, 'view'), pid);
   }
 
   async #list(found: DrvmRow): Promise<ProcessRow[]> {
@@ -104,7 +101,7 @@ export class ProcessesService {
     signal?: AbortSignal,
   ): Promise<{ pid: number; node: string }> {
     requirePermission(actor, 'process:write');
-    const found = await this.primary.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm);
     checkStart(request, found.dvos);
     const replicate = request.replicate ?? found.replicate;
     if (replicate) requireReplicas(found);
@@ -149,8 +146,7 @@ export class ProcessesService {
     pid: number,
     signal: string,
   ): Promise<{ pid: number; signal: string }> {
-    requirePermission(actor, 'process:write');
-    const found = await this.primary.find(actor, drvm, 'use');
+    const found = await this.primary.authorize(actor, drvm, 'use');
     const { result } = await this.audit.around(
       actor,
       'process.kill',
@@ -164,8 +160,7 @@ export class ProcessesService {
 
   /** What moving these processes would take, and what speaks against it; nothing moves. */
   async previewMigration(actor: Actor, drvm: string, pids: number[], to: string): Promise<MigrationPreview> {
-    requirePermission(actor, 'process:read');
-    const found = await this.primary.find(actor, drvm, 'view');
+    const found = await this.primary.authorize(actor, drvm, 'view');
     const slice = sliceOn(found, to);
     const processes = await this.#list(found);
     const mismatches = new Map<string, string>();
@@ -213,8 +208,7 @@ export class ProcessesService {
     to: string,
     mode?: MigrationMode,
   ): Promise<OperationView> {
-    requirePermission(actor, 'process:write');
-    const found = await this.primary.find(actor, drvm, 'use');
+    const found = await this.primary.authorize(actor, drvm, 'use');
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
     if (mode !== 'pre-copy' || (await this.#preCopyNodes(found)).length === 0) requireMode(found.dvos, mode);
@@ -290,8 +284,7 @@ export class ProcessesService {
     timeoutMs: number,
     signal: AbortSignal,
   ): Promise<ExitStatus | null> {
-    requirePermission(actor, 'process:read');
-    const found = await this.primary.find(actor, drvm, 'view');
+    const found = await this.primary.authorize(actor, drvm, 'view');
     const timeout = AbortSignal.timeout(timeoutMs);
     try {
       const options = { timeoutMs: Number.POSITIVE_INFINITY, signal: AbortSignal.any([signal, timeout]) };

@@ -23,7 +23,6 @@ import type { ApplicationSession } from '../../gen/client.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
 import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import type { Actor, Authenticated } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
@@ -64,8 +63,7 @@ export class ApplicationsService {
   ) {}
 
   async wake(actor: Actor, reference: string): Promise<StartProgressView> {
-    requirePermission(actor, 'process:write');
-    return this.uses.firstUse.advance(actor, await this.uses.primary.find(actor, reference, 'use'));
+    return this.uses.firstUse.advance(actor, await this.uses.primary.authorize(actor, reference, 'use'));
   }
 
   /** The site's applications, with the caller's instances. An instance outlives the removal of its application. */

@@ -45,7 +45,7 @@ export class PortSockets implements OnModuleInit {
     await this.limits.charge(actor, undefined);
     requirePermission(actor, 'process:write');
     const { drvm: reference, port, pid } = Query.parse(Object.fromEntries(query));
-    const drvm = await this.uses.primary.use(actor, reference, 'use');
+    const drvm = await this.uses.primary.use(actor, reference);
     requireFeature(drvm.dvos, 'portForwarding');
     if (port === undefined) return null;
     await this.audit.record(actor, 'port.forward', `drvm/${drvm.name}`, drvm.tenantId, { port, pid });

@@ -15,7 +15,6 @@ import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import type { DrvmAccess } from '../../gateway/drvm-link.js';
 import type { DrvmFacts, SessionMethod } from '../../gateway/protocol.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 
 /** One person's use of a DRVM, as the API serves it to a gateway. */
 export class DrvmUse implements DrvmAccess {
@@ -76,8 +75,7 @@ export class DrvmUses {
 
   /** @throws DrvsError unless the actor may use the DRVM, and its kind has logins */
   async open(actor: Actor, reference: string): Promise<DrvmUse> {
-    requirePermission(actor, 'process:write');
-    const drvm = await this.primary.find(actor, reference, 'use');
+    const drvm = await this.primary.authorize(actor, reference, 'use');
     requireFeature(drvm.dvos, 'logins');
     return new DrvmUse(this, actor, drvm);
   }

@@ -2,7 +2,6 @@ import { type JobLoanUsage, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 
 /** Reports one DRVM's side of its loans. The other DRVM and its jobs are not named. */
@@ -14,8 +13,7 @@ export class JobLoansService {
   ) {}
 
   async list(actor: Actor, reference: string): Promise<JobLoanUsage[]> {
-    requirePermission(actor, 'process:read');
-    const { id, dvos } = await this.primary.find(actor, reference, 'view');
+    const { id, dvos } = await this.primary.authorize(actor, reference, 'view');
     requireFeature(dvos, 'slurmJobs');
     return this.database.unrestricted.$queryRaw<JobLoanUsage[]>`
       SELECT to_char(first_day, 'YYYY-MM') AS month, CASE WHEN lender_drvm_id = ${id}::uuid THEN 'lent' ELSE 'borrowed' END AS side,

@@ -18,7 +18,6 @@ import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import { SpecPush } from '../../drvms/specs/spec-push.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { fallback } from '../../platform/errors/fallback.js';
@@ -37,8 +36,7 @@ export class ProjectsService {
   ) {}
 
   async list(actor: Actor, reference: string): Promise<ProjectView[]> {
-    requirePermission(actor, 'process:read');
-    const drvm = await this.primary.find(actor, reference, 'view');
+    const drvm = await this.primary.authorize(actor, reference, 'view');
     requireFeature(drvm.dvos, 'slurmJobs');
     return this.#viewsOf(drvm, peopleSettingsOf(drvm.request).projects ?? []);
   }
@@ -89,8 +87,7 @@ export class ProjectsService {
   }
 
   async #toChange(actor: Actor, reference: string): Promise<DrvmRow> {
-    requirePermission(actor, 'process:write');
-    const drvm = await this.primary.find(actor, reference, 'manage');
+    const drvm = await this.primary.authorize(actor, reference, 'manage');
     requireFeature(drvm.dvos, 'slurmJobs');
     return drvm;
   }

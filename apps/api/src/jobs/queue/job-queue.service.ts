@@ -116,15 +116,14 @@ export class JobQueueService {
   }
 
   async #toRead(actor: Actor, drvm: string): Promise<DrvmRow> {
-    requirePermission(actor, 'process:read');
-    const found = await this.primary.find(actor, drvm, 'view');
+    const found = await this.primary.authorize(actor, drvm, 'view');
     requireFeature(found.dvos, 'slurmJobs');
     return found;
   }
 
   async #toChange(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'process:write');
-    const found = await this.primary.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm);
     requireFeature(found.dvos, 'slurmJobs');
     return found;
   }

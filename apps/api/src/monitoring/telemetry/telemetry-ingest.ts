@@ -1,6 +1,7 @@
 import type { ContainerState, Heartbeat } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Heartbeats } from '../../cluster/agents/heartbeats.js';
+import { CpuMeter } from '../../drvms/agent-channel/cpu-meter.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
@@ -44,11 +45,6 @@ interface TrafficReading {
   countedAtMs: number;
   mbps: number;
 }
-interface CpuReading {
-  cpuMs: number;
-  at: number;
-  milli: number;
-}
 
 /** Nought where the host does not count it. */
 const pressures = (pressure: Heartbeat['pressure']) => ({
@@ -66,7 +62,7 @@ const pressures = (pressure: Heartbeat['pressure']) => ({
 export class TelemetryIngest extends RecurringService {
   readonly #logger = new Logger('Telemetry');
   readonly #subjects = new Map<string, number>();
-  readonly #cpu = new Map<string, CpuReading>();
+  readonly #cpu = new CpuMeter();
   readonly #traffic = new Map<string, TrafficReading>();
   #latest = new Map<string, Latest>();
   #notedAt = performance.now();
@@ -101,7 +97,7 @@ export class TelemetryIngest extends RecurringService {
       this.#latest.set(key, {
         nodeId,
         drvmId: container.drvmId,
-        cpu: this.#cpuMilli(key, container.cpuMs, now),
+        cpu: this.#cpu.read(key, container.cpuMs, now),
         memory: container.residentBytes / MIB,
         disk: 0,
         network: this.#mbps(key, container),
@@ -121,15 +117,6 @@ export class TelemetryIngest extends RecurringService {
       processes,
       ...pressures(pressure),
     });
-  }
-
-  /** Milli-vCPU since the reading before; a container that was started anew begins at nought. */
-  #cpuMilli(key: string, cpuMs: number, now: number): number {
-    const before = this.#cpu.get(key);
-    if (before && now <= before.at) return before.milli;
-    const milli = before && cpuMs >= before.cpuMs ? ((cpuMs - before.cpuMs) / (now - before.at)) * 1_000 : 0;
-    this.#cpu.set(key, { cpuMs, at: now, milli });
-    return milli;
   }
 
   /** Mbit/s to and from its peers, between the two last times that its counters were read. */

@@ -96,16 +96,12 @@ const STRINGS = [
 
 /**
  * An example of a schema: its own where it has one, else one made of what properties of these names hold.
- * The same schema gives the same example. `resolve` gives what a `$ref` names.
+ * The same schema gives the same example.
  */
-export function exampleOf(
-  schema: JsonSchema,
-  resolve: (reference: string) => JsonSchema = noReferences,
-  name = '',
-): unknown {
+export function exampleOf(schema: JsonSchema, name = ''): unknown {
   if (schema.example !== undefined) return schema.example;
   if (schema.examples?.length) return schema.examples[0];
-  if (schema.$ref !== undefined) return exampleOf(resolve(schema.$ref), resolve, name);
+  if (schema.$ref !== undefined) throw new Error(`${schema.$ref} is not known here`);
   if (schema.const !== undefined) return schema.const;
   for (const candidate of Object.hasOwn(BY_NAME, name) ? (BY_NAME[name] ?? []) : []) {
     if (fits(candidate, schema)) return candidate;
@@ -113,35 +109,30 @@ export function exampleOf(
   if (schema.default !== undefined && schema.default !== null) return schema.default;
   if (schema.enum?.length) return schema.enum[0];
   const [choice] = schema.anyOf ?? schema.oneOf ?? [];
-  if (choice) return exampleOf(choice, resolve, name);
-  if (schema.allOf) return Object.assign({}, ...schema.allOf.map((part) => exampleOf(part, resolve, name)));
-  return ofType(typesOf(schema)[0], schema, resolve, name);
+  if (choice) return exampleOf(choice, name);
+  if (schema.allOf) return Object.assign({}, ...schema.allOf.map((part) => exampleOf(part, name)));
+  return ofType(schema, name);
 }
 
-function ofType(
-  type: string | undefined,
-  schema: JsonSchema,
-  resolve: (reference: string) => JsonSchema,
-  name: string,
-): unknown {
-  switch (type) {
+function ofType(schema: JsonSchema, name: string): unknown {
+  switch (typesOf(schema)[0]) {
     case 'object': {
       const entries = Object.entries(schema.properties ?? {}).map(
-        ([property, each]) => [property, exampleOf(each, resolve, property)] as const,
+        ([property, each]) => [property, exampleOf(each, property)] as const,
       );
       if (entries.length > 0) return Object.fromEntries(entries);
       const { additionalProperties: values, propertyNames, required = [] } = schema;
       if (typeof values === 'object' && propertyNames?.enum) {
         const keys = required.length > 0 ? required : propertyNames.enum.slice(0, 1).map(String);
-        return Object.fromEntries(keys.map((key) => [key, exampleOf(values, resolve, key)]));
+        return Object.fromEntries(keys.map((key) => [key, exampleOf(values, key)]));
       }
       return typeof values === 'object' && Object.keys(values).length > 0
-        ? { [typesOf(values)[0] === 'string' ? 'rack' : 'cpu']: exampleOf(values, resolve) }
+        ? { [typesOf(values)[0] === 'string' ? 'rack' : 'cpu']: exampleOf(values) }
         : {};
     }
     case 'array':
-      if (schema.prefixItems) return schema.prefixItems.map((each) => exampleOf(each, resolve, name));
-      return schema.items ? [exampleOf(schema.items, resolve, singular(name))] : [];
+      if (schema.prefixItems) return schema.prefixItems.map((each) => exampleOf(each, name));
+      return schema.items ? [exampleOf(schema.items, singular(name))] : [];
     case 'integer':
     case 'number':
       return clamp(1, schema);
@@ -216,7 +207,3 @@ function formatOf(value: string): string | undefined {
 }
 
 const singular = (name: string): string => name.replace(/s$/, '');
-
-function noReferences(reference: string): JsonSchema {
-  throw new Error(`${reference} is not known here`);
-}

@@ -114,6 +114,7 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   pid: { description: 'The process id within the DRVM', example: 12 },
 };
 const PROBLEM = '#/components/schemas/Problem';
+const CODES = Object.keys(ERROR_CODES) as ErrorCode[];
 
 /** @param names by the text of a schema, the component that it is (see namedSchemas) */
 export function wholeDocument(gathered: OpenAPIObject, names: ReadonlyMap<string, string>): ApiDocument {
@@ -139,7 +140,7 @@ export function wholeDocument(gathered: OpenAPIObject, names: ReadonlyMap<string
     paths,
     components: {
       schemas: Object.fromEntries([...schemas].sort(([a], [b]) => a.localeCompare(b))),
-      responses: problemResponses(),
+      responses: Object.fromEntries(CODES.map((code) => [code, problemResponse([code])])),
       examples: problemExamples(),
       securitySchemes: components?.securitySchemes ?? {},
     },
@@ -296,45 +297,23 @@ function problemsByStatus(codes: readonly ErrorCode[]): Record<string, Response>
   const byStatus = Map.groupBy(codes, (code): number => ERROR_CODES[code].status);
   const responses: Record<string, Response> = {};
   for (const [status, own] of byStatus) {
-    const [code] = own;
     responses[status] =
-      own.length === 1
-        ? ({ $ref: `#/components/responses/${code}` } as Response)
-        : {
-            description: own.map((each) => `${each}: ${ERROR_CODES[each].title}`).join('; '),
-            content: {
-              'application/problem+json': {
-                schema: { $ref: PROBLEM },
-                examples: Object.fromEntries(
-                  own.map((each) => [each, { $ref: `#/components/examples/${each}` }]),
-                ),
-              },
-            },
-          };
+      own.length === 1 ? ({ $ref: `#/components/responses/${own[0]}` } as Response) : problemResponse(own);
   }
   return responses;
 }
 
-function problemResponses(): Record<string, Response> {
-  return Object.fromEntries(
-    Object.entries(ERROR_CODES).map(([code, { title }]) => [
-      code,
-      {
-        description: `${code}: ${title}`,
-        content: {
-          'application/problem+json': {
-            schema: { $ref: PROBLEM },
-            examples: { [code]: { $ref: `#/components/examples/${code}` } },
-          },
-        },
-      },
-    ]),
-  );
+function problemResponse(codes: readonly ErrorCode[]): Response {
+  const examples = Object.fromEntries(codes.map((code) => [code, { $ref: `#/components/examples/${code}` }]));
+  return {
+    description: codes.map((code) => `${code}: ${ERROR_CODES[code].title}`).join('; '),
+    content: { 'application/problem+json': { schema: { $ref: PROBLEM }, examples } },
+  };
 }
 
 function problemExamples(): ApiDocument['components']['examples'] {
   return Object.fromEntries(
-    (Object.keys(ERROR_CODES) as ErrorCode[]).map((code) => {
+    CODES.map((code) => {
       const { status, title } = ERROR_CODES[code];
       const detail = 'What happened, with the values that prove it.';
       const value: Problem = {

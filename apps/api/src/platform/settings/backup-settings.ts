@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { dueTimes } from '../background-jobs/due-times.js';
 
 /** What is shown in place of a secret; saved back, it would replace the only copy of the password. */
-const HIDDEN = '(set)';
+export const HIDDEN = '(set)';
 const Text = z
   .string()
   .min(1)
@@ -28,13 +28,6 @@ export const RepositorySetting = z
     'an S3 repository needs a password, an access key id and a secret access key',
   );
 export type RepositorySetting = z.infer<typeof RepositorySetting>;
-
-export const withoutCredentials = (setting: RepositorySetting | null): unknown =>
-  setting && {
-    ...setting,
-    ...(setting.password && { password: HIDDEN }),
-    ...(setting.secretAccessKey && { secretAccessKey: HIDDEN }),
-  };
 
 const keep = z.int().min(0).max(1_000);
 

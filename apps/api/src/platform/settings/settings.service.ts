@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { DrvsError, msg, type SettingView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import type { z } from 'zod';
 import { Prisma } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
 import { requirePermission } from '../access/permissions.js';
@@ -10,19 +9,13 @@ import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
 import { mergeEdits } from '../graphql/merge-edits.js';
 import { issueText } from '../http/issue-text.js';
+import { HIDDEN } from './backup-settings.js';
 import { settingRepository } from './setting.repository.js';
-import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingValue } from './settings.js';
+import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingShape, type SettingValue } from './settings.js';
 
 /** A value set in another API process holds here after this at the latest. */
 const FRESH_MS = 2_000;
 const VALUE = { name: 'setting-value', text: 'SELECT value FROM setting WHERE key = $1' };
-
-interface AnySetting {
-  schema: z.ZodType;
-  default: unknown;
-  about: string;
-  withoutSecrets?: (value: never) => unknown;
-}
 
 /** What supra-administrators have set, and what holds where they have not. */
 @Injectable()
@@ -73,12 +66,11 @@ export class SettingsService {
   }
 
   async #merged(tx: Transaction, key: SettingKey, base: unknown, edited: unknown): Promise<unknown> {
-    const shape: AnySetting = SETTINGS[key];
     await tx.$queryRaw`SELECT pg_advisory_xact_lock(hashtext(${`drvs.setting.${key}`}))::text`;
     const row = await tx.setting.findUnique({ where: { key } });
     const current = this.#view(key, row ? this.#parse(key, row.value) : undefined).value;
     // A secret that was typed for one server must not be merged with the address of another.
-    if (shape.withoutSecrets && !isDeepStrictEqual(JSON.parse(JSON.stringify(current)), base))
+    if (SETTINGS[key].secrets && !isDeepStrictEqual(JSON.parse(JSON.stringify(current)), base))
       throw new DrvsError('StateConflict', msg`somebody else has changed ${key} since you read it`, {
         hint: 'Open it again, and repeat your change.',
       });
@@ -102,7 +94,7 @@ export class SettingsService {
   }
 
   #view(key: SettingKey, value: unknown): SettingView {
-    const shape: AnySetting = SETTINGS[key];
+    const shape: SettingShape = SETTINGS[key];
     return {
       key,
       value: shown(shape, value === undefined ? shape.default : value),
@@ -112,15 +104,14 @@ export class SettingsService {
   }
 
   #toStore(key: SettingKey, value: unknown): Prisma.InputJsonValue {
-    const shape: AnySetting = SETTINGS[key];
-    if (!shape.withoutSecrets) return (value ?? { none: true }) as Prisma.InputJsonValue;
+    if (!SETTINGS[key].secrets) return (value ?? { none: true }) as Prisma.InputJsonValue;
     const sealed = this.secrets.seal(Buffer.from(JSON.stringify(value)), `setting/${key}`);
     return { sealed: Buffer.from(sealed).toString('base64') };
   }
 
   /** A value that an older version kept and this one does not know holds no more. */
   #parse(key: SettingKey, kept: unknown): unknown {
-    const shape: AnySetting = SETTINGS[key];
+    const shape: SettingShape = SETTINGS[key];
     const parsed = shape.schema.safeParse(this.#unwrapped(key, kept));
     return parsed.success ? parsed.data : shape.default;
   }
@@ -135,11 +126,14 @@ export class SettingsService {
   }
 }
 
-const shown = (shape: AnySetting, value: unknown): unknown =>
-  shape.withoutSecrets ? shape.withoutSecrets(value as never) : value;
+function shown({ secrets }: SettingShape, value: unknown): unknown {
+  if (!secrets || value === null) return value;
+  const given = secrets.filter((name) => (value as Record<string, unknown>)[name] !== undefined);
+  return { ...value, ...Object.fromEntries(given.map((name) => [name, HIDDEN])) };
+}
 
 function validValue(key: SettingKey, input: unknown): unknown {
-  const shape: AnySetting = SETTINGS[key];
+  const shape: SettingShape = SETTINGS[key];
   const parsed = shape.schema.safeParse(input);
   if (parsed.success) return parsed.data;
   const [fault] = parsed.error.issues;

@@ -1,7 +1,7 @@
 import { ChannelName, ROLES, SiteApplication } from '@drvs/contracts';
 import { z } from 'zod';
 import { AddressRange } from './address-range.js';
-import { BackupSchedule, RepositorySetting, withoutCredentials } from './backup-settings.js';
+import { BackupSchedule, RepositorySetting } from './backup-settings.js';
 
 /** A token bucket: so many requests a second on average, so many at once. */
 const Rate = z.strictObject({
@@ -106,14 +106,14 @@ const IdRanges = z
 const days = (limit: number) => z.int().min(1).max(limit);
 const places = z.int().min(1).max(10_000);
 
-interface SettingShape<S extends z.ZodType> {
-  schema: S;
-  default: z.output<S>;
+export interface SettingShape<Value = unknown, Field = string> {
+  schema: z.ZodType<Value>;
+  default: NoInfer<Value>;
   about: string;
-  /** Kept sealed, and shown without what `withoutSecrets` takes out. */
-  withoutSecrets?: (value: z.output<S>) => unknown;
+  /** The fields that are never shown. A setting that has some is stored sealed. */
+  secrets?: readonly Field[];
 }
-const setting = <S extends z.ZodType>(shape: SettingShape<S>): SettingShape<S> => shape;
+const setting = <Value>(shape: SettingShape<Value, keyof NonNullable<Value> & string>): typeof shape => shape;
 
 /** What a supra-administrator may set, with what holds until then. */
 export const SETTINGS = {
@@ -197,25 +197,19 @@ export const SETTINGS = {
     schema: Smtp.nullable(),
     default: null,
     about: 'the SMTP server for outgoing mail; null: no mail',
-    withoutSecrets: (smtp) =>
-      smtp && { ...smtp, ...(smtp.password === undefined ? {} : { password: '(set)' }) },
+    secrets: ['password'],
   }),
   'signIn.provider': setting({
     schema: IdentityProvider.nullable(),
     default: null,
     about: 'the identity provider (OpenID Connect) for single sign-on; null: passwords only',
-    withoutSecrets: (provider) =>
-      provider && { ...provider, ...(provider.clientSecret === undefined ? {} : { clientSecret: '(set)' }) },
+    secrets: ['clientSecret'],
   }),
   'signIn.directory': setting({
     schema: Directory.nullable(),
     default: null,
     about: 'the LDAP directory whose passwords people sign in with; null: none',
-    withoutSecrets: (directory) =>
-      directory && {
-        ...directory,
-        ...(directory.bindPassword === undefined ? {} : { bindPassword: '(set)' }),
-      },
+    secrets: ['bindPassword'],
   }),
   'signIn.portalUrl': setting({
     schema: z
@@ -240,7 +234,7 @@ export const SETTINGS = {
     schema: RepositorySetting.nullable(),
     default: null,
     about: 'the restic repository of backups, a folder or S3; null: the default folder',
-    withoutSecrets: withoutCredentials,
+    secrets: ['password', 'secretAccessKey'],
   }),
   'backup.schedule': setting({
     schema: BackupSchedule.nullable(),
@@ -328,5 +322,5 @@ export const SETTINGS = {
 } as const;
 
 export type SettingKey = keyof typeof SETTINGS;
-export type SettingValue<K extends SettingKey> = z.output<(typeof SETTINGS)[K]['schema']>;
+export type SettingValue<K extends SettingKey> = (typeof SETTINGS)[K]['default'];
 export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
