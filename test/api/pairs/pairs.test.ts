@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { LoanLedger } from '../../../apps/api/src/drvms/allocations/loan-ledger.js';
 import { SilentPrimaries } from '../../../apps/api/src/orchestration/failure/silent-primaries.js';
 import { until } from '../../support/cluster.js';
-import { scaled } from '../../support/lab.js';
+import { labTest, scaled } from '../../support/lab.js';
 import { expectInventoryOfSlices } from '../../support/ledger.js';
 import { startPostgres, type TestPostgres } from '../../support/postgres.js';
 import { testWith } from '../../support/requirements.js';
@@ -47,6 +47,8 @@ async function resizeUntil(method, matches?) {
   await isReached;
 }
 
+const isShrinkOfN2 = ({ index, limits }) => index === 1 && limits.memoryMiB < 3000;
+
 const STATES = {
   parked: () => site.succeeds(drain('n1')),
   async saved() {
@@ -82,7 +84,7 @@ const STATES = {
     expect(site.agents.get('n2').specs.get(site.labId).limits.memoryMiB).toBe(3000);
   },
   resizing: () => resizeUntil('process.migrate'),
-  shrinking: () => resizeUntil('drvm.update', ({ index, limits }) => index === 1 && limits.memoryMiB < 3000),
+  shrinking: () => resizeUntil('drvm.update', isShrinkOfN2),
   async 'backing up'() {
     const isReading = site.hold('archive.read');
     run.backup = await backUp();
@@ -114,7 +116,7 @@ async function lose(node) {
   run.lost = node;
 }
 
-async function restoreDatabase(warnings = []) {
+async function restoreAndAdopt(warnings) {
   await site.restartApi(run.dump);
   site.release();
   run.backup = undefined;
@@ -127,9 +129,14 @@ async function restoreDatabase(warnings = []) {
     distinct: 'drvmId',
   });
   await site.idle();
+  run.beforeAdoption?.();
   for (const { drvmId } of run.quarantined)
     expect((await post(`quarantine/${drvmId}/adopt`, {})).warnings).toEqual(warnings);
   await post('recovery/confirm', { keepCredentials: true });
+}
+
+async function restoreDatabase(warnings = []) {
+  await restoreAndAdopt(warnings);
   await site.unparking(
     'the rollback of an adopted move',
     async () => (await site.db.sliceChange.count({ where: { endedAt: null } })) === 0,
@@ -307,3 +314,28 @@ for (const [state, event] of scaled({ ci: sample, lab: ALL })) {
     TEST_MS,
   );
 }
+
+labTest(
+  'a resize that an adoption has started again rolls back to the size before its first start',
+  async () => {
+    [site, run] = [new Site(postgres), {}];
+    await site.start();
+    await site.addNode('n3');
+    run.dump = await site.dump();
+    await STATES.shrinking();
+    run.beforeAdoption = () => {
+      run.isShrinking = site.hold('drvm.update', isShrinkOfN2);
+    };
+    await restoreAndAdopt(['its unfinished resize is being completed']);
+    await run.isShrinking;
+    const { id } = await site.db.operation.findFirstOrThrow({ where: { endedAt: null } });
+    await post(`operations/${id}/cancel`);
+    await until('the rollback', async () => (await site.rest('GET', `operations/${id}`)).error);
+    site.release();
+    expect((await site.ended({ id })).state).toBe('cancelled');
+    site.size.memoryMiB = 6000;
+    await expectWhole();
+    expect((await lab()).nodes.map(({ node }) => node).sort()).toEqual(['n1', 'n2']);
+  },
+  TEST_MS,
+);
