@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@j
 import { program } from '../../libs/dvos/src/host/programs.js';
 import { startCondaChannel } from '../support/conda-channel.js';
 import { operate, putFile, succeed } from '../support/drvm-files.js';
-import { labTest } from '../support/lab.js';
+import { labTest, labTestWith } from '../support/lab.js';
 import { startLinuxStack, startTask } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, type Stack, words } from '../support/stack.js';
@@ -31,7 +31,7 @@ const tool = (version) => ({
     'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version} ONLY_IN_${version}=yes
       export PATH=$CONDA_PREFIX/first:$PATH:$CONDA_PREFIX/last LINES_OF_TOOL="one\n$WHOSE ${version}" EMPTY=\n`,
     'etc/conda/activate.d/~last.sh': `export FORMER_FLAGS=$FLAGS CACHE=$HOME/cache
-      export FLAGS="$FLAGS -$TOOL_MODE$SUFFIX"; greet() { echo hello ${version}; }\n`,
+      export FLAGS="$FLAGS -$TOOL_MODE$SUFFIX" OMPI_MCA_mca_base_param_files=$OMPI_MCA_mca_base_param_files,tool${version}; greet() { echo hello ${version}; }\n`,
     'etc/conda/deactivate.d/tool.sh': `unset ONLY_IN_${version}; FLAGS=$FORMER_FLAGS
       PATH=$(echo "$PATH" | sed "s,$CONDA_PREFIX/first:,,; s,:$CONDA_PREFIX/last,,")\n`,
   },
@@ -146,6 +146,18 @@ urllib.request.urlopen('http://${host}/')`;
       expect(await printedBy(script)).toBe('/home/cache\n/home/mine/cache\n');
     });
 
+    test("extends the task's variables in its packages' scripts, and keeps those that the person gives", async () => {
+      const show = 'echo $TOOL_MODE $CACHE ${OMPI_MCA_mca_base_param_files#*/etc/openmpi/}';
+      await putFile(stack, 'lab', '/home/show.sh', `#!/bin/sh\n${show}\n`);
+      const script = `sh show.sh; on node2 sh show.sh; bash -l show.sh
+        sbatch -QW -o d.out --export=HOME=/home/mine,TOOL_MODE=given show.sh; cat d.out
+        srun -Q --export=NONE sh show.sh`;
+      const extended = 'openmpi-mca-params.conf,tool1';
+      const usual = `mode1 /home/cache ${extended}\n`;
+      expect(await printedBy(script)).toBe(`${usual.repeat(3)}given /home/mine/cache ${extended}\n${usual}`);
+      expect((await stack.drvs('run', 'lab', 'absent')).stderr).toContain('has no program absent');
+    });
+
     test("and the department's others are chosen by conda and module, in jobs and logins", async () => {
       const packages = [channel.explicit('tool-2-0.tar.bz2')];
       const file = Buffer.from(['@EXPLICIT', ...packages].join('\n')).toString('base64');
@@ -198,20 +210,26 @@ echo unreachable
       expect(await printedBy(script)).toBe(of(1) + of(1) + of(2) + of(2) + of(1));
     });
 
-    test.each(['bash', 'sh'])("runs its packages' scripts in the job's %s, as conda does", async (shell) => {
+    async function expectScriptsToRun(shell: string) {
       const script = `#!/bin/${shell}
         set -eu; export HOME=/home/mine FLAGS=-g; show() { echo "$FLAGS $CACHE $(greet) \${SUFFIX-none}"; }
         conda activate stats; show; conda activate other; show; conda activate other; show; conda deactivate; show
-        env conda run -n other printenv FLAGS`;
+        env conda run -n other printenv FLAGS; module purge; FLAGS=-O; module load other; echo $FLAGS`;
       await putFile(stack, 'lab', '/home/scripts.sh', script);
       const [own, other] = [
         '-g -mode1 /home/mine/cache hello 1 none',
         '-g -mode2x /home/mine/cache hello 2 x',
       ];
       expect(await printedBy('sbatch -QW -o c.out scripts.sh; cat c.out')).toBe(
-        `${own}\n${other}\n${other}\n${own}\n-g -mode2x\n`,
+        `${own}\n${other}\n${other}\n${own}\n-g -mode2x\n-O -mode2x\n`,
       );
-    });
+    }
+
+    test.each(['bash', 'sh'])(
+      "runs its packages' scripts in the job's %s, as conda does",
+      expectScriptsToRun,
+    );
+    labTestWith('zsh')("runs its packages' scripts in the job's zsh too", () => expectScriptsToRun('zsh'));
 
     test('is not deleted while a job has activated it, or has inherited it and waits', async () => {
       const refusal = async (): Promise<string> =>
@@ -244,7 +262,7 @@ echo unreachable
 
     test('changes for new tasks, while a task keeps its version through a move and a suspension', async () => {
       const script =
-        'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc "tool; env | grep ONLY_IN_.="';
+        'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc "tool; env | grep ^ONLY_IN_.="';
       const { pid } = await startTask(stack, 'lab', ['sh', '-c', script], { node: 'node1' });
       await soon('it has begun', () => stack.printed('lab', pid));
       const isOutdated = async () => (await get('drvms/lab/applications')).items[0].isOutdated;
@@ -425,7 +443,7 @@ echo unreachable
       );
       expect(stdout).toMatch(/^tool 2 mode2\n.*hello tool 2 mode2/s);
       await build('tool=1');
-      expect((await promisify(exec)(`${ssh} lab@127.0.0.1 env | grep ONLY_IN_.=`)).stdout).toBe(
+      expect((await promisify(exec)(`${ssh} lab@127.0.0.1 env | grep ^ONLY_IN_.=`)).stdout).toBe(
         'ONLY_IN_1=yes\n',
       );
       await build('tool=2');

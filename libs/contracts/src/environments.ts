@@ -91,18 +91,12 @@ export type Platform = z.infer<typeof Platform>;
 export const KernelName = z.enum(['python3', 'ir']);
 export type KernelName = z.infer<typeof KernelName>;
 
-/** The HOME of a build's activation scripts. In the variables that they have set, it stands for the home of each task. */
-export const BUILD_HOME = '/tmp/drvs-home';
-
 /** What an installation has found out. */
 export const EnvironmentFacts = z.object({
   /** Each as `name=version=build`, after its channel unless that is the default, and before `@` and its URL if it has one. */
   packages: z.array(PackageSpec).max(MAX_ENVIRONMENT_PACKAGES),
   sizeBytes: z.number().min(0),
-  /**
-   * `NAME=value`, as the packages' activation scripts set them. If they add to the PATH, DRVS_ENVIRONMENT_PATH has the
-   * entries that stand in place of the environment's `bin`, and DRVS_ENVIRONMENT_PATH_END those that come last.
-   */
+  /** `NAME=value`, as the packages' activation scripts set them in the build. A task of release 0.5.0 cannot run the scripts itself. */
   variables: z.array(z.string()),
 });
 export type EnvironmentFacts = z.infer<typeof EnvironmentFacts>;

@@ -111,8 +111,9 @@ static _Noreturn void execute_rest(void) {
   char pid[16];
   snprintf(pid, sizeof pid, "%d", getpid());
   if (!*(getenv("SLURM_TASK_PID") ?: "-")) setenv("SLURM_TASK_PID", pid, 1);
+  activate_environment(take());
   step_memory_take_limit();
-  execvp(take(), arguments);
+  execvp(*arguments, arguments);
   int error = errno;
   bool lacks_interpreter = error == ENOENT && strchr(*arguments, '/') && access(*arguments, F_OK) == 0;
   fail(error, "error: execve(): %s: %s", *arguments, lacks_interpreter ? "its interpreter was not found" : strerror(error));

@@ -98,6 +98,7 @@ void execute(Command *command, const int streams[STREAMS], int report_fd) {
     fail(126, "cannot enter the directory %s: %s", command->directory, strerror(report(report_fd)));
   }
   const char *program = command->arguments[0];
+  activate_environment(program);
   execvp(program, command->arguments);
   int error = report(report_fd);
   if (error != ENOENT) fail(126, "%s: %s", program, strerror(error));

@@ -1,5 +1,5 @@
 /** Tracks the environments that tasks and jobs have activated by name. The API does not delete those. */
-import { DrvsError, environmentPrefix, msg } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { environmentsOf, type SoftwareSpec } from '../supervisor/primary/software-environment.js';
 import type { TaskTable } from '../supervisor/primary/task-table.js';
 import type { Submission } from './jobs/records/job-record.js';
@@ -8,17 +8,13 @@ import type { JobTable } from './jobs/records/job-table.js';
 export const offers = (spec: SoftwareSpec | undefined, name: string): boolean =>
   environmentsOf(spec).some((each) => each.name === name);
 
-/** The environments that a new job inherits with its submitter's variables. A module of Lmod sets only conda's. */
+/** The environments that a new job inherits with its submitter's variables. */
 export function inheritedEnvironments(
   { otherEnvironments = [] }: SoftwareSpec = {},
   env: Readonly<Record<string, string>> = {},
 ): string[] | undefined {
-  const names = [
-    env.DRVS_ENVIRONMENT_NAME,
-    env.CONDA_PREFIX?.startsWith(environmentPrefix('')) && env.CONDA_DEFAULT_ENV,
-  ];
-  const inherited = otherEnvironments.flatMap(({ name }) => (names.includes(name) ? name : []));
-  return inherited.length > 0 ? inherited : undefined;
+  const name = env.DRVS_ENVIRONMENT_NAME;
+  return otherEnvironments.some((each) => each.name === name) ? [name!] : undefined;
 }
 
 /** An environment can be deleted while the DRVM is stopped. Without it, a job would run the image's programs of the same names. */

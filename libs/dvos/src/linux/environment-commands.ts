@@ -7,25 +7,20 @@
  *                     envs/NAME                  sets the shell's arguments to the prefix and the variables that precede its scripts
  *                     modules/NAME/drvs          for the site's Lmod or Environment Modules
  *                     default                    the name of the DRVM's own environment
- *                     recorded                   sets the arguments to its prefix and the variables with which tasks start
  */
 
 import { chmodSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { BUILD_HOME, type EnvironmentSpec, environmentPrefix } from '@drvs/contracts';
 import { replaceSetting } from '../supervisor/init/settings.js';
 import {
-  ACTIVATE_PROGRAM,
+  activationWords,
   BASH_SETUP,
   CONDA_FOLDER,
   environmentsOf,
-  PATH_ANCHOR,
-  pathFrontOf,
   SHELL_COMMANDS,
   type SoftwareSpec,
-  softwareVariables,
 } from '../supervisor/primary/software-environment.js';
-import { quoteRecorded, SHELL_FUNCTIONS } from './environment-shell.js';
+import { SHELL_FUNCTIONS } from './environment-shell.js';
 
 export const DEFINE_COMMANDS = `[ ! -r ${SHELL_COMMANDS} ] || . ${SHELL_COMMANDS}\n`;
 
@@ -52,46 +47,16 @@ esac
 __drvs_conda "$@"
 `;
 
-const tclQuoted = (text: string): string =>
-  `"${text.replace(/[\\"$[\]{}]/g, '\\$&').replaceAll(BUILD_HOME, '$$env(HOME)')}"`;
-
-const settingArguments = (words: readonly string[]): string =>
-  `set -- ${words.map(quoteRecorded).join(' ')}\n`;
-
-function declaredArguments({ name, version, declaredVariables = [] }: EnvironmentSpec): string {
-  const prefix = environmentPrefix(version!);
-  return settingArguments([
-    prefix,
-    ...declaredVariables,
-    `CONDA_PREFIX=${prefix}`,
-    `CONDA_DEFAULT_ENV=${name}`,
-    `DRVS_ENVIRONMENT_NAME=${name}`,
-    'DRVS_ENVIRONMENT_SOURCED=1',
-  ]);
+/** Lmod and Environment Modules have the caller's shell run what a module file prints. The DRVM's own environment outlasts its module. */
+const moduleFileOf = (name: string): string => `#%Module
+module-whatis "The software environment ${name} of DRVS"
+if {[module-info mode load]} {
+  if {[module-info shelltype] ne "sh"} { error "the environment ${name} needs bash, zsh or sh" }
+  puts stdout {. ${SHELL_COMMANDS}; __drvs_load ${name} || return;}
+} elseif {[module-info mode remove]} {
+  puts stdout {. ${SHELL_COMMANDS}; [ "\${DRVS_ENVIRONMENT_NAME-}" != ${name} ] || __drvs_reset || return;}
 }
-
-const recordedArguments = (environment: EnvironmentSpec | undefined): string =>
-  settingArguments(
-    environment?.version ? [environmentPrefix(environment.version), ...environment.variables] : [],
-  );
-
-/** It lies on top of the active environment, as modules do, so it leaves DRVS's record of that alone. */
-function moduleFileOf(environment: EnvironmentSpec): string {
-  const variables = softwareVariables(environment);
-  const settings = Object.entries(variables)
-    .filter(([name]) => !name.startsWith('DRVS_'))
-    .map(([name, value]) => `$set ${name} ${tclQuoted(value)}\n`);
-  const end = variables.DRVS_ENVIRONMENT_PATH_END;
-  return `#%Module
-module-whatis "The software environment ${environment.name} of DRVS"
-if {[module-info mode load] && ![file isdirectory ${variables.DRVS_ENVIRONMENT}/conda-meta]} {
-  error "the environment ${environment.name} is not installed in the storage pool"
-}
-if {[module-info mode load]} { exec -ignorestderr ${ACTIVATE_PROGRAM} ${environment.name} }
-set set [expr {[info commands pushenv] eq "" ? "setenv" : "pushenv"}]
-${settings.join('')}prepend-path PATH ${tclQuoted(PATH_ANCHOR + pathFrontOf(variables))}
-${end ? `append-path PATH ${tclQuoted(end)}\n` : ''}`;
-}
+`;
 
 /** @param settings the tasks' `/etc/drvs` */
 export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | undefined): void {
@@ -110,11 +75,10 @@ export function writeEnvironmentCommands(settings: string, spec: SoftwareSpec | 
     chmodSync(join(folder, path), 0o755);
   }
   replaceSetting(join(folder, 'default'), spec?.environment?.name ?? '');
-  replaceSetting(join(folder, 'recorded'), recordedArguments(spec?.environment));
   for (const each of environments) {
-    replaceSetting(join(folder, 'envs', each.name), declaredArguments(each));
+    replaceSetting(join(folder, 'envs', each.name), `set -- ${activationWords(each)}\n`);
     // Lmod ranks this version below any number, so a module of the site with the same name stays the default.
-    replaceSetting(join(folder, 'modules', each.name, 'drvs'), moduleFileOf(each));
+    replaceSetting(join(folder, 'modules', each.name, 'drvs'), moduleFileOf(each.name));
   }
   for (const path of ['envs', 'modules'])
     for (const name of readdirSync(join(folder, path)))

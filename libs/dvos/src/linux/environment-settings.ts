@@ -1,42 +1,35 @@
 /**
- * The files in `/etc/drvs` through which new shells and kernels of a running task get the current version of the
- * DRVM's software environment.
+ * The files in `/etc/drvs` that activate the DRVM's own software environment: for a task's command, and in its current version
+ * for new shells and kernels of a running task.
  */
 
 import { chmodSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { type EnvironmentSpec, KernelName } from '@drvs/contracts';
+import { type EnvironmentSpec, environmentPrefix, KernelName } from '@drvs/contracts';
 import { ACTIVATION_SCRIPT, replaceSetting } from '../supervisor/init/settings.js';
-import { JUPYTER_FOLDER, softwareVariables } from '../supervisor/primary/software-environment.js';
-import { ENTER_PATH, LEAVE_PATH, quoteRecorded } from './environment-shell.js';
+import { activationWords, JUPYTER_FOLDER } from '../supervisor/primary/software-environment.js';
+import { ACTIVATOR_TEXT } from './environment-activator.js';
+import { ACTIVATOR, applyActivator, ENTER_PATH, LEAVE_PATH } from './environment-shell.js';
 
 const KERNELS: Record<KernelName, { title: string; language: string; command: string }> = {
   python3: { title: 'Python 3', language: 'python', command: 'python" -m ipykernel_launcher -f' },
   ir: { title: 'R', language: 'R', command: 'R" --slave -e "IRkernel::main()" --args' },
 };
 
-/** With `eval`, the names are split in zsh too, and whatever IFS is. */
-const UNSET_FORMER = `eval "unset DRVS_ENVIRONMENT_VARIABLES \${DRVS_ENVIRONMENT_VARIABLES-}"`;
-
 /** For any POSIX shell, also under `set -eu`. It replaces an earlier version, and keeps what precedes that in the PATH. */
-export function activationScript(environment: EnvironmentSpec | undefined): string {
-  const variables = softwareVariables(environment);
-  const prefix = variables.DRVS_ENVIRONMENT;
-  if (prefix === undefined)
-    return `${LEAVE_PATH}\n${UNSET_FORMER}\n[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
-  const exports = Object.entries(variables).map(
-    ([name, value]) => `  export ${name}=${quoteRecorded(value)}\n`,
-  );
-  return `${LEAVE_PATH}
-if [ "\${DRVS_ENVIRONMENT-}" != ${prefix} ]; then
-  ${UNSET_FORMER}
-${exports.join('')}fi
+function activationScript(environment: EnvironmentSpec | undefined): string {
+  if (!environment?.version) return `[ -z "\${DRVS_ENVIRONMENT-}" ] || ${applyActivator('')}\n`;
+  return `if [ "\${DRVS_ENVIRONMENT-}" != ${environmentPrefix(environment.version)} ] || [ -n "\${DRVS_ACTIVATION-}" ]; then
+  ${applyActivator(activationWords(environment))}
+fi
+${LEAVE_PATH}
 ${ENTER_PATH}
 `;
 }
 
 /** @param folder the tasks' `/etc/drvs` */
 export function writeEnvironmentSettings(folder: string, environment: EnvironmentSpec | undefined): void {
+  replaceSetting(join(folder, basename(ACTIVATOR)), ACTIVATOR_TEXT);
   replaceSetting(join(folder, basename(ACTIVATION_SCRIPT)), activationScript(environment));
   const kernels = join(folder, basename(JUPYTER_FOLDER), 'kernels');
   for (const name of KernelName.options) {

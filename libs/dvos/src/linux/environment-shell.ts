@@ -1,9 +1,7 @@
 /**
- * The shell functions `conda` and `module`, which switch between the DRVM's software environments. They work in bash
- * and dash, also under `set -eu`. A real conda gets all that is not about those environments, and a real `module` stays.
+ * The shell functions `conda` and `module`, which switch between the DRVM's software environments. They work in bash,
+ * zsh and dash, also under `set -eu`. A real conda gets all that is not about those environments, and a real `module` stays.
  */
-import { BUILD_HOME } from '@drvs/contracts';
-import { quote } from 'shlex';
 import { PRINT_LISTED_VARIABLES } from '../host/environments/micromamba.js';
 import {
   ACTIVATE_PROGRAM,
@@ -18,9 +16,10 @@ const SLURM_FOLDER = PATH_ANCHOR.replace(':', '/');
 const FRONT = `\${DRVS_ENVIRONMENT_PATH:-$DRVS_ENVIRONMENT/bin}`;
 const END = `\${DRVS_ENVIRONMENT_PATH_END:+:$DRVS_ENVIRONMENT_PATH_END}`;
 
-/** Quotes a value that a build has recorded, with the shell's own HOME. */
-export const quoteRecorded = (value: string): string =>
-  value.split(BUILD_HOME).map(quote).join(`"\${HOME-}"`);
+/** See environment-activator.ts. native/activation.c names it too. */
+export const ACTIVATOR = '/etc/drvs/activate.bash';
+/** Makes the activator's changes in any shell. @param words its arguments */
+export const applyActivator = (words: string): string => `eval "$(/bin/bash -p ${ACTIVATOR} shell ${words})"`;
 
 /** Takes the entries of the active environment out of the PATH. A task's own copies of them stay. */
 export const LEAVE_PATH = `PATH=:$PATH:
@@ -41,24 +40,11 @@ esac`;
 /** An image's /etc/profile may have reset the PATH. */
 const FIND_COMMANDS = `case :$PATH: in *:${CONDA_FOLDER}/bin:*) ;; *) PATH=$PATH:${CONDA_FOLDER}/bin ;; esac`;
 
-/** Every bash reads it, so defining the functions starts no process. */
-export const SHELL_FUNCTIONS = `# \`conda\` and \`module\` for the software environments of DRVS.
-__drvs_names() {
-  (cd ${CONDA_FOLDER}/envs 2>/dev/null && ls)
-}
-
-__drvs_has() {
-  case $1 in '' | *[!a-z0-9-]*) return 1 ;; esac
-  [ -r "${CONDA_FOLDER}/envs/$1" ]
-}
-
-__drvs_unknown() {
-  echo "$1: this DRVM has no environment $2. It has: $(__drvs_names | tr '\\n' ' ')" >&2
-  echo "Choose one of those, or ask an administrator to build it." >&2
-  return 1
-}
-
-__drvs_remove_from_path() {
+/**
+ * Defines `__drvs_leave`. DRVS_ENVIRONMENT_VARIABLES names the variables that it restores, from DRVS_FORMER_NAME. A task's
+ * first activation also records its results, in DRVS_SET_NAME, since what the person has set after it must stay.
+ */
+export const LEAVE_FUNCTIONS = `__drvs_remove_from_path() {
   PATH=:$PATH:
   while [ "\${PATH#*:"$1":}" != "$PATH" ]; do PATH=\${PATH%%:"$1":*}:\${PATH#*:"$1":}; done
   PATH=\${PATH#:}
@@ -85,34 +71,49 @@ __drvs_source() {
   case $__flags in *e*) return $__failure ;; esac
 }
 
-# A task starts with the variables that the build has recorded. Prints the names of those that have been changed since.
-__drvs_changed() {
-  local __variable
-  . ${CONDA_FOLDER}/recorded
-  [ "\${1-}" = "$DRVS_ENVIRONMENT" ] || return 0
-  shift
-  for __variable; do eval "[ \\"\\\${\${__variable%%=*}-}\\" = \\"\\\${__variable#*=}\\" ]" || printf ' %s ' "\${__variable%%=*}"; done
+# Whether the person has changed the variable $1 since the task's first activation.
+__drvs_is_changed() {
+  eval "[ -n \\"\\\${DRVS_SET_$1+set}\\" ] && [ \\"\\\${$1-}\\" != \\"\\$DRVS_SET_$1\\" ]"
 }
 
 __drvs_leave() {
   [ -n "\${DRVS_ENVIRONMENT-}" ] || return 0
-  local __name __prefix="\${CONDA_PREFIX-}" __changed=
-  if [ -n "\${DRVS_ENVIRONMENT_SOURCED-}" ]; then __drvs_source deactivate.d -1r || return; else __changed=$(__drvs_changed); fi
+  local __name __prefix="\${CONDA_PREFIX-}"
+  [ -z "\${DRVS_ENVIRONMENT_SOURCED-}" ] || __drvs_source deactivate.d -1r || return
 ${LEAVE_PATH}
   __drvs_remove_from_path "$DRVS_ENVIRONMENT/bin"
   __drvs_remove_from_path ${SLURM_FOLDER}
-  eval "set -- CONDA_PREFIX \${DRVS_ENVIRONMENT_VARIABLES-}"
+  eval "set -- \${DRVS_ENVIRONMENT_VARIABLES-}"
   for __name; do
-    case $__changed in *" $__name "*) continue ;; esac
     # The person's own conda may have set these since.
     case $__name in CONDA_PREFIX | CONDA_DEFAULT_ENV) [ "$__prefix" = "$DRVS_ENVIRONMENT" ] || continue ;; esac
-    eval "unset $__name; [ -z \\"\\\${DRVS_FORMER_$__name+set}\\" ] || export $__name=\\"\\$DRVS_FORMER_$__name\\""
-    unset "DRVS_FORMER_$__name"
+    __drvs_is_changed "$__name" || eval "unset $__name; [ -z \\"\\\${DRVS_FORMER_$__name+set}\\" ] || export $__name=\\"\\$DRVS_FORMER_$__name\\""
+    unset "DRVS_FORMER_$__name" "DRVS_SET_$__name"
   done
+  [ "\${CONDA_PREFIX-}" != "$DRVS_ENVIRONMENT" ] || unset CONDA_PREFIX
   unset DRVS_ENVIRONMENT DRVS_ENVIRONMENT_VARIABLES
 }
+`;
 
-# $1: a name, or nothing for no environment. $2: \`below\` keeps it below the person's own conda or virtual environment.
+/** Every bash reads it, so defining the functions starts no process. */
+export const SHELL_FUNCTIONS = `# \`conda\` and \`module\` for the software environments of DRVS.
+__drvs_names() {
+  (cd ${CONDA_FOLDER}/envs 2>/dev/null && ls)
+}
+
+__drvs_has() {
+  case $1 in '' | *[!a-z0-9-]*) return 1 ;; esac
+  [ -r "${CONDA_FOLDER}/envs/$1" ]
+}
+
+__drvs_unknown() {
+  echo "$1: this DRVM has no environment $2. It has: $(__drvs_names | tr '\\n' ' ')" >&2
+  echo "Choose one of those, or ask an administrator to build it." >&2
+  return 1
+}
+
+${LEAVE_FUNCTIONS}
+# $1: a name, or nothing for no environment. $2: \`first\` activates it as at the start of a task.
 __drvs_enter() {
   [ -n "$1" ] || { __drvs_leave; return; }
   local __name="$1" __place="\${2-}" __variable __listed= __names=' '
@@ -123,25 +124,22 @@ __drvs_enter() {
     return 1
   fi
   [ "$__name" = "$(cat ${CONDA_FOLDER}/default)" ] || ${ACTIVATE_PROGRAM} "$__name" || return
+  if [ -n "$__place" ]; then __drvs_leave && ${applyActivator('"$@"')}; return; fi
   [ ! -d "$1/etc/conda/env_vars.d" ] || __listed=$(PATH=$1/bin:$PATH; python3 -I -c '${PRINT_LISTED_VARIABLES}' "$1") || return
   __drvs_leave || return
-  local __kept="\${CONDA_PREFIX:+$__place}"
   export DRVS_ENVIRONMENT="$1"
   shift
-  eval "set -- $__listed"' "$@"'
+  eval "set -- $__listed"' "$@"' DRVS_ENVIRONMENT_SOURCED=1
   for __variable; do
     __name=\${__variable%%=*}
-    case $__kept:$__name in below:CONDA_PREFIX | below:CONDA_DEFAULT_ENV) continue ;; esac
     case $__names in *" $__name "*) ;; *)
-      eval "unset DRVS_FORMER_$__name; [ -z \\"\\\${$__name+set}\\" ] || export DRVS_FORMER_$__name=\\"\\$$__name\\""
-      [ "$__name" = CONDA_PREFIX ] || __names="$__names$__name "
+      eval "unset DRVS_FORMER_$__name DRVS_SET_$__name; [ -z \\"\\\${$__name+set}\\" ] || export DRVS_FORMER_$__name=\\"\\$$__name\\""
+      __names="$__names$__name "
     esac
     export "$__variable"
   done
   export DRVS_ENVIRONMENT_VARIABLES="$__names"
-  if [ -z "$__place" ]; then PATH=${SLURM_FOLDER}:$DRVS_ENVIRONMENT/bin:$PATH; else
-${ENTER_PATH}
-  fi
+  PATH=${SLURM_FOLDER}:$DRVS_ENVIRONMENT/bin:$PATH
   __drvs_source activate.d -1
 }
 
@@ -156,7 +154,7 @@ __drvs_activate() {
 __drvs_deactivate() {
   local __stack="\${DRVS_ENVIRONMENT_STACK:-:}"
   export DRVS_ENVIRONMENT_STACK="\${__stack#*:}"
-  if [ -n "$DRVS_ENVIRONMENT_STACK" ]; then __drvs_enter "\${__stack%%:*}"; else __drvs_enter "\${__stack%%:*}" below; fi
+  if [ -n "$DRVS_ENVIRONMENT_STACK" ]; then __drvs_enter "\${__stack%%:*}"; else __drvs_enter "\${__stack%%:*}" first; fi
 }
 
 __drvs_reset() {

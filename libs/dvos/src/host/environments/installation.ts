@@ -81,7 +81,7 @@ export async function install(
     if (failure) await progress.log(`| Python will start slowly, without bytecode: ${printable(failure)}`);
     const packages = lockOf([...ofConda, ...(await installWithPip(work))]);
     const activated = await outputOf(work, activationCommand(version, installation.variables));
-    const variables = readVariables(activated, version);
+    const variables = readVariables(activated);
     await outputOf(work, ['chmod', '-R', 'a+rX,go-w,ug-s', prefix]);
     return { packages, variables };
   };

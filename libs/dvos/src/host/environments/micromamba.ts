@@ -1,6 +1,5 @@
 /** The arguments of micromamba, and what it prints. */
 import {
-  BUILD_HOME,
   DEFAULT_CHANNEL,
   DrvsError,
   environmentPrefix,
@@ -19,8 +18,6 @@ const MAX_VARIABLES_KIB = 64;
 /** Tasks have their own. The others belong to the shell that ran the scripts. */
 const NOT_TAKEN =
   /^(PATH|HOME|PWD|OLDPWD|SHLVL|_|LC_ALL|DRVS_\w*|CONDA_PREFIX|CONDA_BACKUP_\w*|xml_catalog_files_\w*)=/;
-/** It stands for a task's own PATH while the activation scripts run. */
-const SYSTEM_PATH = '/usr/bin:/bin';
 
 export const createCommand = (
   { version, channels }: { version: string; channels: readonly string[] },
@@ -153,26 +150,27 @@ lists = sorted(glob.glob(sys.argv[1] + "/etc/conda/env_vars.d/*"))
 print(*(shlex.quote(f"{k}={v}") for path in lists for k, v in json.load(open(path, "rb")).items()))`;
 
 /** For bash, with CONDA_PREFIX set. As in conda, the listed variables and then the `declared` words precede the scripts. */
-export const activation = (declared = ''): string => `export PATH=$CONDA_PREFIX/bin:${SYSTEM_PATH}
-[ ! -d "$CONDA_PREFIX/etc/conda/env_vars.d" ] || listed=$(python3 -I -c '${PRINT_LISTED_VARIABLES}' "$CONDA_PREFIX") || exit
-eval "export CONDA_PREFIX $listed"
+export const activation = (
+  declared = '',
+  path = '/usr/bin:/bin',
+): string => `export PATH=$CONDA_PREFIX/bin:${path}
+[ ! -d "$CONDA_PREFIX/etc/conda/env_vars.d" ] || __listed=$(python3 -I -c '${PRINT_LISTED_VARIABLES}' "$CONDA_PREFIX") || exit
+eval "export CONDA_PREFIX $__listed"
 export CONDA_PREFIX ${declared}
-for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$script" ] || . "$script" >&2; done`;
+for __script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do [ ! -r "$__script" ] || . "$__script" >&2; done`;
 
 /** Prints the variables that an activation sets, each ended by NUL. @param declared as `NAME=value` */
 export const activationCommand = (version: string, declared: readonly string[]): string[] => [
-  ...['env', '-i', `CONDA_PREFIX=${environmentPrefix(version)}`, `HOME=${BUILD_HOME}`, 'bash', '-c'],
-  `mkdir -p "$HOME"\n${activation(join(declared))}\n/usr/bin/env -0`,
+  ...['env', '-i', `CONDA_PREFIX=${environmentPrefix(version)}`, 'HOME=/tmp', 'bash', '-c'],
+  `${activation(join(declared))}\n/usr/bin/env -0`,
 ];
 
 /** Reads the output of `activationCommand`. */
-export function readVariables(output: string, version: string): string[] {
-  const all = output.split('\0');
-  const path = all.find((variable) => variable.startsWith('PATH='))?.slice('PATH='.length) ?? '';
-  const variables = [
-    ...all.filter((variable) => /^[A-Za-z_]\w*=/.test(variable) && !NOT_TAKEN.test(variable)),
-    ...pathVariables(path, `${environmentPrefix(version)}/bin`),
-  ].sort();
+export function readVariables(output: string): string[] {
+  const variables = output
+    .split('\0')
+    .filter((variable) => /^[A-Za-z_]\w*=/.test(variable) && !NOT_TAKEN.test(variable))
+    .sort();
   if (Buffer.byteLength(variables.join('')) <= MAX_VARIABLES_KIB * 1024) return variables;
   const [largest] = variables.toSorted((a, b) => b.length - a.length)[0]!.split('=', 1);
   throw new DrvsError(
@@ -180,18 +178,4 @@ export function readVariables(output: string, version: string): string[] {
     msg`the packages set more than ${MAX_VARIABLES_KIB} KiB of variables, and the largest is ${largest!}`,
     { hint: 'Nothing was changed. Remove the package that sets this variable.' },
   );
-}
-
-/** Splits the PATH that the scripts have left into the entries before a task's own PATH, and those after it. */
-function pathVariables(path: string, bin: string): string[] {
-  const system = SYSTEM_PATH.split(':');
-  const entries = path.split(':');
-  const at = entries.lastIndexOf(system[0]!);
-  const added = (some: string[]): string[] => some.filter((entry) => entry !== '' && !system.includes(entry));
-  const front = [...new Set([...added(at < 0 ? entries : entries.slice(0, at)), bin])].join(':');
-  const end = at < 0 ? '' : added(entries.slice(at)).join(':');
-  return [
-    ...(front === bin ? [] : [`DRVS_ENVIRONMENT_PATH=${front}`]),
-    ...(end === '' ? [] : [`DRVS_ENVIRONMENT_PATH_END=${end}`]),
-  ];
 }

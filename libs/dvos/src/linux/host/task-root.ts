@@ -40,6 +40,9 @@ const HOST_SETTINGS = {
   'nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files dns\n',
   profile: SHELL_SETUP + LOGIN_SETUP,
   'bash.bashrc': SHELL_SETUP + DEFINE_COMMANDS,
+  // Every zsh reads one of these: the first on Red Hat, the second on Debian.
+  zshenv: `. ${MODULE_SETUP}\n${DEFINE_COMMANDS}`,
+  'zsh/zshenv': '. /etc/zshenv\n',
   // A script may have been started with -e or -u, which these files do not expect.
   [basename(MODULE_SETUP)]: `drvs_flags=$-; set +eu
 ${MODULE_PROFILES.map((name) => `[ ! -r /etc/${name} ] || . /etc/${name}`).join('\n')}
@@ -128,6 +131,7 @@ export function siteGroupsOf(root: string, groups: readonly { name: string; gid:
 }
 
 async function addHostFiles(root: string): Promise<void> {
+  makePublicFolder(join(root, 'etc/zsh'));
   for (const [name, content] of Object.entries(HOST_SETTINGS))
     writeReadable(join(root, 'etc', name), content);
   symlinkSync('../proc/self/mounts', join(root, 'etc/mtab'));

@@ -49,25 +49,22 @@ export class Launcher {
   constructor(private readonly deps: LauncherDeps) {}
 
   defaultEnvironment(user: string | undefined): Record<string, string> {
+    return { ...withGpuNotice(this.deps, this.#baseEnvironment(user)), ...this.softwareEnvironment(user) };
+  }
+
+  /** The variables of the current version of the DRVM's software environment. */
+  softwareEnvironment(user: string | undefined): Record<string, string> {
+    return withGpuNotice(this.deps, softwareEnvironment(this.deps.spec().linux, this.#baseEnvironment(user)));
+  }
+
+  #baseEnvironment(user: string | undefined): Record<string, string> {
     const { launcherEnvironment, slice, people } = this.deps;
     const env = {
       ...launcherEnvironment,
       ...DEFAULT_ENVIRONMENT,
       ...imageEnvironment(slice.layout.environment),
     };
-    return {
-      ...withGpuNotice(this.deps, forAccount(env, people.accountOf(user))),
-      ...this.softwareEnvironment(user),
-    };
-  }
-
-  /** The variables of the current version of the DRVM's software environment. */
-  softwareEnvironment(user: string | undefined): Record<string, string> {
-    const { slice, spec, people } = this.deps;
-    const { PATH = DEFAULT_ENVIRONMENT.PATH, BASH_ENV } = imageEnvironment(slice.layout.environment);
-    const account = people.accountOf(user);
-    const env = softwareEnvironment(spec().linux, { PATH, BASH_ENV }, homeOf(account));
-    return withGpuNotice(this.deps, forAccount(env, account));
+    return forAccount(env, people.accountOf(user));
   }
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */

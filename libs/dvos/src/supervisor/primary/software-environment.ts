@@ -1,5 +1,6 @@
 /** How tasks find their DRVM's software environment. A task keeps the version with which it has started. */
-import { BUILD_HOME, type EnvironmentSpec, environmentPrefix, type LinuxSpec } from '@drvs/contracts';
+import { type EnvironmentSpec, environmentPrefix, type LinuxSpec } from '@drvs/contracts';
+import { join } from 'shlex';
 import { variablePairs } from './image-environment.js';
 
 /** The environment's programs follow this entry of the PATH, so the user's own and the Slurm commands come first. */
@@ -25,48 +26,55 @@ export const environmentsOf = ({
 }: SoftwareSpec = {}): EnvironmentSpec[] =>
   [...(environment ? [environment] : []), ...otherEnvironments].filter(({ version }) => version !== null);
 
-/** All but the PATH. */
-export function softwareVariables(environment: EnvironmentSpec | undefined): Record<string, string> {
-  if (!environment?.version) return {};
-  const prefix = environmentPrefix(environment.version);
-  const own = {
+/** As a shell's words: the prefix of a built environment, and the variables that precede its packages' scripts. */
+export function activationWords({ name, version, declaredVariables = [] }: EnvironmentSpec): string {
+  const prefix = environmentPrefix(version!);
+  return join([
+    prefix,
+    ...declaredVariables,
+    `CONDA_PREFIX=${prefix}`,
+    `CONDA_DEFAULT_ENV=${name}`,
+    `DRVS_ENVIRONMENT_NAME=${name}`,
+  ]);
+}
+
+/**
+ * DRVS_ACTIVATION makes the task run the packages' scripts before its command (native/activation.c). Their results replace
+ * the build's, which remain only on a node of release 0.5.0, and in an image without bash.
+ */
+function ownVariables(environment: EnvironmentSpec, base: Record<string, string>): Record<string, string> {
+  const prefix = environmentPrefix(environment.version!);
+  const built = {
     ...Object.fromEntries(variablePairs(environment.variables)),
+    CONDA_PREFIX: prefix,
     CONDA_DEFAULT_ENV: environment.name,
     DRVS_ENVIRONMENT_NAME: environment.name,
   };
+  const undoRecord = Object.entries(built).flatMap(([name, value]) => [
+    [`DRVS_SET_${name}`, value],
+    ...(Object.hasOwn(base, name) ? [[`DRVS_FORMER_${name}`, base[name]]] : []),
+  ]);
   return {
-    ...own,
-    // A shell or a kernel that changes to another version removes these first.
-    DRVS_ENVIRONMENT_VARIABLES: Object.keys(own).join(' '),
-    CONDA_PREFIX: prefix,
+    ...built,
+    ...Object.fromEntries(undoRecord),
+    DRVS_ACTIVATION: activationWords(environment),
+    DRVS_ENVIRONMENT_VARIABLES: [...Object.keys(built), 'DRVS_ACTIVATION'].join(' '),
     DRVS_ENVIRONMENT: prefix,
+    PATH: base.PATH!.replace(PATH_ANCHOR, `${PATH_ANCHOR}${prefix}/bin:`),
   };
 }
 
-/** The entries of the PATH that precede the image's. @param variables of `softwareVariables` */
-export const pathFrontOf = (variables: Record<string, string>): string =>
-  variables.DRVS_ENVIRONMENT_PATH ?? `${variables.DRVS_ENVIRONMENT}/bin`;
-
-/** What the environments change in a task's variables. @param image those variables without them */
+/** What the environments change in a task's variables. @param base those variables without them */
 export function softwareEnvironment(
   spec: SoftwareSpec | undefined,
-  image: { PATH: string; BASH_ENV?: string },
-  home: string,
+  base: Record<string, string>,
 ): Record<string, string> {
   if (environmentsOf(spec).length === 0) return {};
-  const variables = Object.fromEntries(
-    Object.entries(softwareVariables(spec?.environment)).map(([name, value]) => [
-      name,
-      value.split(BUILD_HOME).join(home),
-    ]),
-  );
-  const front = variables.DRVS_ENVIRONMENT ? `${pathFrontOf(variables)}:` : '';
-  const path = image.PATH.replace(PATH_ANCHOR, () => PATH_ANCHOR + front);
   return {
-    ...variables,
-    PATH: [path, variables.DRVS_ENVIRONMENT_PATH_END ?? []].flat().join(':'),
+    PATH: base.PATH!,
+    ...(spec?.environment?.version && ownVariables(spec.environment, base)),
     BASH_ENV: BASH_SETUP,
-    ...(image.BASH_ENV && { DRVS_BASH_ENV: image.BASH_ENV }),
+    ...(base.BASH_ENV && { DRVS_BASH_ENV: base.BASH_ENV }),
   };
 }
 
