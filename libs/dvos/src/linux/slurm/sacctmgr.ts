@@ -39,7 +39,7 @@ const ALIASES: Record<string, string> = {
   maxwalldurationperjob: 'maxwall',
 };
 
-export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
+export const sacctmgr: SlurmCommand = (deps, { args, env, user: asker }) => {
   const {
     options,
     operands: [command = '', given = '', ...words],
@@ -82,14 +82,16 @@ export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
     format,
     tableFields(Object.values(ENTITIES).join(' '), values),
   );
-  const isOfPeople = entity !== 'accounts' && asksForValidAccounts(deps, fields);
-  return {
-    lines: tableLines(
-      fields,
-      isOfPeople ? rows.filter(({ user, account }) => !user || account) : rows,
-      options,
-    ),
-  };
+  if (entity === 'accounts' || !asksForValidAccounts(deps, fields))
+    return { lines: tableLines(fields, rows, options) };
+  const account = env.SBATCH_ACCOUNT;
+  // Snakemake 7 takes an empty list to mean that its account is invalid, and shows only the text of a failure.
+  if (!account && entity === 'users' && withAssociations)
+    throw new JobError(
+      'this DRVM has no projects, so sbatch takes any account and there is no list of them. To have one listed, run: export SBATCH_ACCOUNT=NAME',
+    );
+  const listed = rows.flatMap((row) => (row.user === '' ? row : account ? { ...row, account } : []));
+  return { lines: tableLines(fields, listed, options) };
 };
 
 /** Without a user, it stands for the account itself. */
@@ -103,27 +105,15 @@ interface Row {
 function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly string[]): Row[] {
   const associationsOf = (user: string): Row[] => {
     const own = projectsOf(deps).filter((project) => user === '' || isMember(deps, project, { user }));
-    const used = projectsOf(deps).length === 0 ? usedAccounts(deps, user) : [];
     return [
-      ...(user === '' || (own.length === 0 && !used.includes(ACCOUNT)) ? [{ user }] : []),
+      ...(user === '' || own.length === 0 ? [{ user }] : []),
       ...own.map((project) => ({ user, project })),
-      ...used.map((account) => ({ user, account })),
     ];
   };
   if (entity === 'users') return users.map((user) => associationsOf(user)[0]!);
   if (entity === 'associations') return users.flatMap(associationsOf);
   return entity === 'accounts' ? associationsOf('') : [{ user: '' }];
 }
-
-/** Snakemake takes the account of a person's earlier job, and requires it to be listed. */
-const usedAccounts = ({ jobs }: SlurmDeps, user: string): string[] => [
-  ...new Set(
-    jobs.table.all().flatMap((job) => {
-      const submission = jobs.table.submissionOf(job);
-      return (submission.user === user && submission.account) || [];
-    }),
-  ),
-];
 
 function budgetOf({ user, project }: Row): string {
   const hours = { cpu: project?.cpuHours, 'gres/gpu': project?.gpuHours };
