@@ -113,6 +113,7 @@ static _Noreturn void execute_rest(void) {
   if (!*(getenv("SLURM_TASK_PID") ?: "-")) setenv("SLURM_TASK_PID", pid, 1);
   activate_environment(take());
   step_memory_take_limit();
+  limits_apply();
   execvp(*arguments, arguments);
   int error = errno;
   bool lacks_interpreter = error == ENOENT && strchr(*arguments, '/') && access(*arguments, F_OK) == 0;

@@ -12,6 +12,10 @@ void actions_run(char **words);
 /* Prints to the standard error that the command began with. */
 void actions_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* limits.c. The first is for sbatch and srun, the second for a script or a rank before it executes. */
+void limits_export(void);
+void limits_apply(void);
+
 /* mpi-rank.c */
 _Noreturn void mpi_rank_main(char **command);
 

@@ -120,6 +120,7 @@ int slurm_main(const char *name, char **arguments) {
   add_number(mask);
   add_number(is_one_pipe());
   add_list(arguments);
+  if (strcmp(name, "sbatch") == 0 || strcmp(name, "srun") == 0) limits_export();
   add_list(environ);
   signal(SIGPIPE, SIG_IGN);
   slurm_ask(NULL, 0);

@@ -90,6 +90,38 @@ export function stepTests() {
     );
   });
 
+  test('a brief peak above its --mem ends a step on any node, and a mapped file does not', async () => {
+    const peak = 'b"x" * (100 << 20)';
+    const mapped = 'm = mmap.mmap(os.open("/tmp/large", 0), 0, prot=mmap.PROT_READ); m[::4096]';
+    const python = (code: string): string => `python3 -c 'import mmap, os, time; ${code}'`;
+    const id = await submit(
+      '-N 2 --mem=200',
+      `exec 2>/dev/null; truncate -s 100M /tmp/large
+      for node in 0 1; do srun -N 1 -n 1 -r $node --mem=70 sh -c '"$@"; true' sh ${python(peak)}; echo $?; done
+      srun -N 1 -n 1 --mem=70 ${python(`${peak}; time.sleep(3000)`)}; echo $?
+      srun -N 1 -n 1 --mem=70 ${python(mapped)}; echo $?
+      srun -N 1 -n 1 --mem=70 ${python(`[len(b"x" * (40 << 20)) for _ in range(9)]; ${mapped}; time.sleep(0.5)`)}; echo $?
+      sacct -nP -o State -j $SLURM_JOB_ID | tail -5`,
+    );
+    expect(await completed(id)).toBe(
+      `1\n1\n1\n0\n0\n${'OUT_OF_MEMORY\n'.repeat(3)}${'COMPLETED\n'.repeat(2)}`,
+    );
+  });
+
+  test('a job and its steps get the soft limits of sbatch and srun, as --propagate chooses', async () => {
+    const { stdout } = await bash(`ulimit -Ss 32768 -Sn 700; export show='echo $(ulimit -s) $(ulimit -n)'
+      printf '#!/bin/bash\neval "$show"; ulimit -Ss unlimited; srun bash -c "$show"; env | grep -c RLIMIT' >limits.sh
+      sbatch -QW -N 2 --export=show -o limits.out limits.sh; cat limits.out
+      sbatch -QW --propagate=STACK -o limits.out limits.sh; head -1 limits.out`);
+    expect(stdout).toMatch(/^32768 700\n(unlimited 700\n){2}0\n32768 (?!700)\d+\n$/);
+  });
+
+  test('an allocation finds its node by its own host name, and its start in SLURM_TIME_FORMAT', async () => {
+    const script = `host=$(scontrol show hostnames); scontrol show node $host | grep -c CPUTot; sinfo -h -n $host -o %D
+      SLURM_TIME_FORMAT=%s squeue -h -w $host -o %S | grep -cx $SLURM_JOB_START_TIME`;
+    expect(await bash(`salloc -Q sh -c '${script}'`)).toEqual({ code: 0, stdout: '1\n1\n1\n', stderr: '' });
+  });
+
   test('the step server ends with the script, so that the job does not wait for it', async () => {
     const id = await submit(
       '-n 1',

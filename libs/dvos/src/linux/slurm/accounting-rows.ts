@@ -2,7 +2,7 @@
 
 import { TASK_UID } from '@drvs/contracts';
 import { formatHosts } from '../jobs/commands/ranges.js';
-import { formatDuration, formatInstant } from '../jobs/commands/times.js';
+import { formatDuration } from '../jobs/commands/times.js';
 import { Exit, elapsedMsOf, OOM_SIGNAL, qosOf, type Step, sizeOf } from '../jobs/records/job-record.js';
 import { nodesOf } from '../jobs/records/job-row.js';
 import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
@@ -11,6 +11,7 @@ import { formatMiB } from './columns.js';
 import { exitTextOf, Listed, priorityOf, reasonOf, uidOf } from './job-selection.js';
 import { eligibleOf, formatTres, nameOf, tresOf } from './squeue-fields.js';
 import { tableFields } from './tables.js';
+import { showInstant } from './time-format.js';
 
 /** A job, its script, or a step. */
 export interface Row extends Listed {
@@ -92,7 +93,7 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ['CPUTimeRAW', (row) => secondsOf(row) * cpusOf(row)],
   ['Elapsed', (row) => formatDuration(secondsOf(row))],
   ['ElapsedRaw', secondsOf],
-  ['End', (row) => formatInstant((stepOf(row) ?? row.job).endedAt)],
+  ['End', (row) => showInstant(row, (stepOf(row) ?? row.job).endedAt)],
   ['ExitCode', exitOf],
   ['JobID', (row) => nameOf(row) + suffixOf(row)],
   ['JobIDRaw', (row) => row.job.id + suffixOf(row)],
@@ -119,9 +120,9 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ],
   ['ReqTRES', ofJob(tresOf)],
   ['Restarts', ofJob(({ job }) => job.restarts ?? 0)],
-  ['Start', (row) => formatInstant((stepOf(row) ?? row.job.run)?.startedAt)],
+  ['Start', (row) => showInstant(row, (stepOf(row) ?? row.job.run)?.startedAt)],
   ['State', stateOf],
-  ['Submit', ({ submission }) => formatInstant(submission.at)],
+  ['Submit', (row) => showInstant(row, row.submission.at)],
   ['SystemComment', ofJob(({ job }) => job.detail)],
   ['Timelimit', ofJob(({ job }) => formatDuration(job.limitSeconds))],
   ['TimelimitRaw', ofJob(({ job }) => (job.limitSeconds ? job.limitSeconds / 60 : 'UNLIMITED'))],
@@ -131,7 +132,10 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ['AdminComment', ofJob(({ submission }) => submission.notices?.join('; '))],
   ['Cluster', ({ cluster }) => cluster],
   ['DerivedExitCode', ofJob(({ job }) => exitText(worstStepOf(job)?.exit))],
-  ['Eligible', (row) => formatInstant(row.step ? (stepOf(row) ?? row.job.run)?.startedAt : eligibleOf(row))],
+  [
+    'Eligible',
+    (row) => showInstant(row, row.step ? (stepOf(row) ?? row.job.run)?.startedAt : eligibleOf(row)),
+  ],
   ['GID', ofJob(() => TASK_UID)],
   ['Group', ofJob(() => TASK_USER)],
   ['Priority', ofJob(priorityOf)],

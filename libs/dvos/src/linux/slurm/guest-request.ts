@@ -19,6 +19,7 @@ export function readInvocation(
   if (!/^[0-9a-f]{32}$/.test(token) || !cwd.startsWith('/')) throw new JobError('the request is malformed');
   const list = (): string[] => rest.splice(0, Number(rest.shift()));
   const [args, variables] = [list(), list()];
+  const env = Object.fromEntries(variablePairs(variables.filter((variable) => variable.includes('='))));
   const answers = new Map<string, string | undefined>();
   for (let at = 0; at < rest.length; at += 4) answers.set(rest.slice(at, at + 3).join('\0'), rest[at + 3]);
   const answerTo = (
@@ -35,8 +36,8 @@ export function readInvocation(
     token,
     cwd,
     args,
-    env: Object.fromEntries(variablePairs(variables.filter((variable) => variable.includes('=')))),
-    umask: Number(umask) & 0o777,
+    env,
+    umask: (env.SLURM_UMASK ? Number.parseInt(env.SLURM_UMASK, 8) : Number(umask)) & 0o777,
     hasMergedOutput: isMerged === '1',
     async read(path) {
       const hex = answerTo(['read', path, '']);

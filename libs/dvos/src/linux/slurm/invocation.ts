@@ -10,7 +10,14 @@ import type { Scheduling } from '../jobs/scheduling/scheduling.js';
 export type SlurmDeps = Parts<
   'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay' | 'people'
 > &
-  UsageDeps & { jobs: Jobs; runs: Runs; scheduling: Scheduling; callers: Callers };
+  UsageDeps & {
+    jobs: Jobs;
+    runs: Runs;
+    scheduling: Scheduling;
+    callers: Callers;
+    /** SLURM_TIME_FORMAT of the command that is being served. */
+    timeFormat?: string;
+  };
 
 /** One run of a command, in a task or for the API. */
 export interface Invocation {

@@ -18,11 +18,11 @@ import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 const WITHOUT_EFFECT = `partition|p= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
   wckey= mcs-label= network= switches= contiguous spread-job use-min-nodes hint= threads-per-core= cores-per-socket= sockets-per-node=
   ntasks-per-core= ntasks-per-socket= extra-node-info|B= core-spec|S= thread-spec= cpu-freq= gpu-freq= mem-bind= gres-flags= acctg-freq=
-  profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env? extra= oom-kill-step?
+  profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? get-user-env? extra= oom-kill-step?
   segment= spread-segments consolidate-segments stepmgr resv-ports?`;
 
 export const JOB_OPTIONS = `${REQUEST_OPTIONS} job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
-  account|A= mail-type= mail-user= distribution|m= quiet|Q help|h ${WITHOUT_EFFECT}`;
+  account|A= mail-type= mail-user= distribution|m= propagate? quiet|Q help|h ${WITHOUT_EFFECT}`;
 export const STREAM_OPTIONS = 'output|o= error|e= input|i= open-mode= export=';
 export const REFUSED_JOB_OPTIONS = `bb= bbf= container= container-id= deadline= gid= uid= gpu-bind= gpus-per-socket= mem-update=
   nodefile|F= priority= reboot resources= runtime= tres-bind= x11?`;

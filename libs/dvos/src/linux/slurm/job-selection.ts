@@ -7,7 +7,7 @@ import { sharesOf } from '../jobs/accounting/job-usage.js';
 import { parseHosts, splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Jobs } from '../jobs/jobs.js';
-import { type Job, qosOf, type Submission, shownStateOf } from '../jobs/records/job-record.js';
+import { hostOf, type Job, qosOf, type Submission, shownStateOf } from '../jobs/records/job-record.js';
 import { nodesOf, type RowDeps } from '../jobs/records/job-row.js';
 import type { Selection } from '../jobs/records/job-table.js';
 import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
@@ -37,11 +37,12 @@ export interface Listed extends Selection, RowDeps {
   readonly submission: Submission;
   readonly asker: string;
   readonly cluster: string;
+  readonly timeFormat?: string;
 }
 
 /** @param names of jobs; all if undefined. In tasks, `$USER` is `user`, which stands for the person who asks. */
 export function selectJobs(
-  { jobs, scheduling, spec }: RowDeps & Parts<'spec'>,
+  { jobs, scheduling, spec, timeFormat }: RowDeps & Parts<'spec'> & Pick<Listed, 'timeFormat'>,
   names: readonly string[] | undefined,
   options: Options,
   asker: string,
@@ -66,13 +67,17 @@ export function selectJobs(
     [list('qos'), (_, submission) => [qosOf(submission)]],
     [list('licenses'), (_, { request }) => Object.keys(request.licenses ?? {})],
     [list('account'), (_, { account = '' }) => [account]],
-    [options.has('nodelist') ? parseHosts(options.get('nodelist')!) : undefined, nodesOf],
+    [
+      options.has('nodelist') ? parseHosts(options.get('nodelist')!) : undefined,
+      (job) => [...nodesOf(job), ...(job.run?.parts.map(hostOf) ?? [])],
+    ],
   ];
   return (names ? named(jobs, names) : jobs.table.all().map((job): Selection => ({ job })))
     .map(({ job, indexes = job.indexes }) => ({
       jobs,
       scheduling,
       asker,
+      timeFormat,
       cluster: spec().drvmName,
       job,
       indexes: indexes && [...indexes],

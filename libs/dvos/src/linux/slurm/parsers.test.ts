@@ -6,10 +6,12 @@ import { formatDuration, formatInstant, parseDuration, parseInstant } from '../j
 import { JobError } from '../jobs/job-error.js';
 import { columnsOf } from './columns.js';
 import { readInvocation } from './guest-request.js';
+import { readWithVariables } from './input-variables.js';
 import { JOB_OPTIONS, parseDependency } from './job-options.js';
 import { applyTresPerTask, REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { OptionReader, optionsOf } from './options.js';
 import { directivesOf } from './script.js';
+import { showInstant } from './time-format.js';
 
 const SEEDED = { seed: 1, numRuns: 500 };
 const reader = new OptionReader('', JOB_OPTIONS);
@@ -62,6 +64,27 @@ test.each([
   ['UNLIMITED', 0],
   ['1h', null],
 ])('the duration %s is %s seconds', (text, seconds) => expect(parseDuration(text)).toBe(seconds));
+
+test('variables stand for options, unless the command line has those or their rivals', () => {
+  const reader = new OptionReader('', 'time|t= mem= mem-per-cpu= wait requeue no-requeue', {
+    refused: 'container=',
+  });
+  const read = (env, ...args) =>
+    Object.fromEntries(readWithVariables(reader, { args, env }, 'sbatch').options);
+  const env = { SBATCH_TIMELIMIT: '7', SBATCH_MEM_PER_NODE: '1G', SBATCH_WAIT: '1', SBATCH_NO_REQUEUE: '0' };
+  expect(read(env)).toEqual({ time: '7', mem: '1G', wait: '' });
+  expect(read(env, '-t3', '--mem-per-cpu=5')).toEqual({ time: '3', 'mem-per-cpu': '5', wait: '' });
+  expect(() => read({ SBATCH_CONTAINER: 'bundle' })).toThrow('--container is not supported');
+});
+
+test.each([
+  ['standard', '2020-03-02T09:05:07'],
+  ['relative', '2 Mar 2020'],
+  ['%a %e %B %y, %T %%', 'Mon  2 March 20, 09:05:07 %'],
+  ['%s', String(Date.parse('2020-03-02T09:05:07') / 1_000)],
+])('SLURM_TIME_FORMAT=%s shows %s', (timeFormat, text) =>
+  expect(showInstant({ timeFormat }, Date.parse('2020-03-02T09:05:07'))).toBe(text),
+);
 
 test.each([
   ['now+2hours', '03-02T12:00'],

@@ -78,7 +78,7 @@ export class SlurmRequests {
     const invocation = readInvocation(fields, { pid, user, manages, personId, signal });
     const command = COMMANDS.get(invocation.name);
     if (command === undefined) throw new JobError('no such command', { exitCode: 2 });
-    const reply = await command(this.deps, invocation);
+    const reply = await command({ ...this.deps, timeFormat: invocation.env.SLURM_TIME_FORMAT }, invocation);
     if (Array.isArray(reply)) return reply;
     const { name, token } = invocation;
     const end = reply.repeatSeconds ? ['out', '\n', ...ask(name, 'repeat', reply.repeatSeconds)] : SUCCESS;

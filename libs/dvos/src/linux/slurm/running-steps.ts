@@ -1,5 +1,5 @@
 import { splitList } from '../jobs/commands/ranges.js';
-import { formatDuration, formatInstant, formatShortDuration } from '../jobs/commands/times.js';
+import { formatDuration, formatShortDuration } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
 import { isRunning, Job } from '../jobs/records/job-record.js';
 import { tasksOf } from '../jobs/running/job-tasks.js';
@@ -19,6 +19,7 @@ import { inOrder, selectJobs } from './job-selection.js';
 import { OptionReader, Options, wordsOf } from './options.js';
 import { JOB_FIELDS, nameOf } from './squeue-fields.js';
 import { selectFields, TableField, tableLines } from './tables.js';
+import { showInstant } from './time-format.js';
 
 /** `squeue --steps` and `sstat`, which list the steps that run. */
 
@@ -42,7 +43,7 @@ const STEP_FIELDS: readonly Field<Row>[] = [
   ['A', 'NumTasks', 'TASKS', (row) => (stepOf(row) ? ranksOf(stepOf(row)!) : 1)],
   ['M', 'TimeUsed', 'TIME', (row) => formatShortDuration(secondsOf(row))],
   ['N', 'Nodes', 'NODELIST', nodeListOf],
-  ['S', 'StartTime', 'START_TIME', (row) => formatInstant((stepOf(row) ?? row.job.run)?.startedAt)],
+  ['S', 'StartTime', 'START_TIME', (row) => showInstant(row, (stepOf(row) ?? row.job.run)?.startedAt)],
   ...JOB_FIELDS.filter(
     ([letter, name]) => ['u', 'U', 'P', 'F', 'K'].includes(letter) || ['Cluster', 'NumCPUs'].includes(name),
   ),

@@ -6,9 +6,10 @@ import { JobError, unknownJob } from '../jobs/job-error.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { addNotice, hasEnded, hostOf, type Job } from '../jobs/records/job-record.js';
 import { type Actions, ask } from '../jobs/running/actions.js';
-import { filesOf } from '../jobs/running/job-environment.js';
+import { definedOf, filesOf } from '../jobs/running/job-environment.js';
 import { isLauncherVariable } from '../jobs/running/mpi-variables.js';
 import { useHostFile } from './host-file.js';
+import { optionsOfVariables, override } from './input-variables.js';
 import { type Invocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
   exported,
@@ -21,7 +22,7 @@ import {
   STREAM_OPTIONS,
   textOf,
 } from './job-options.js';
-import { MEMORY_OPTIONS } from './job-request.js';
+import { propagatedLimits } from './limits.js';
 import { OptionReader, type Options, oneOf, parsed, wordsOf } from './options.js';
 import { pbsOptions } from './pbs.js';
 import { directivesOf } from './script.js';
@@ -31,10 +32,6 @@ const READER = new OptionReader(
   `array|a= wrap= parsable wait|W test-only requeue no-requeue requeue-checkpoint kill-on-invalid-dep= ignore-pbs ${STREAM_OPTIONS} ${JOB_OPTIONS}`,
   { refused: `${REFUSED_JOB_OPTIONS} batch= export-file= overcommit|O`, endsAtOperand: true, exitCode: 255 },
 );
-/** `SBATCH_NAME` overrides a directive. */
-const VARIABLES =
-  wordsOf(`account partition qos job-name output error input export gres gpus gpus-per-node signal open-mode mem-per-cpu
-  timelimit:time mem-per-node:mem array-inx:array`).map((word) => word.split(':'));
 /** With the largest script, they fit into one command. */
 const MAX_ENVIRONMENT_BYTES = 512 * 1024;
 /** A job that is submitted again does not inherit these. */
@@ -131,12 +128,13 @@ export async function batchJobOf(
   if (options.has('array')) makeArray(request, options.get('array')!);
   if (options.has('requeue-checkpoint')) makeSavable(request);
   if (isPreemptible) makePreemptible(request);
-  const env = {
+  const env = definedOf({
     ...exported(options, ownVariablesOf(invocation.env), deps.launcher.defaultEnvironment(invocation.user)),
     ...optionEnvironment(options, submission, invocation.cwd),
+    ...propagatedLimits(options, invocation.env),
     PWD: submission.cwd,
     ...(pbsWords.length > 0 && { PBS_O_WORKDIR: invocation.cwd }),
-  };
+  });
   const words = [...argv, ...Object.entries(env).map((pair) => pair.join('='))];
   requireUnicode([...words, ...options.values()]);
   if (Buffer.byteLength(words.join()) > MAX_ENVIRONMENT_BYTES)
@@ -183,18 +181,7 @@ function merged(directives: string[], env: Invocation['env'], given: Options): O
     throw new JobError('heterogeneous jobs (hetjob) are not supported by DRVS');
   if (stray !== undefined || options.has('wrap'))
     throw new JobError(`Invalid directive found in batch script: ${stray ?? '--wrap'}`, { exitCode: 255 });
-  const inherited = VARIABLES.flatMap(([variable, name = variable]): [string, string][] => {
-    const value = env[`SBATCH_${variable!.toUpperCase().replaceAll('-', '_')}`];
-    return value ? [[name!, value]] : [];
-  });
-  return override(override(options, new Map(inherited)), given);
-}
-
-function override(options: Options, layer: Options): Options {
-  const rivals = [MEMORY_OPTIONS, ['requeue', 'no-requeue']]
-    .filter((names) => names.some((name) => layer.has(name)))
-    .flat();
-  return new Map([...[...options].filter(([name]) => !rivals.includes(name)), ...layer]);
+  return override(override(options, optionsOfVariables(READER, env, 'sbatch')), given);
 }
 
 /** Without those that describe the submitting task or its job. */
@@ -224,7 +211,7 @@ function makeArray({ submission, job }: NewJob, text: string): void {
     throw new JobError(
       `${FAILED}Invalid job array specification\nWrite it as 0-99, 1-9:2 or 1,5%2, with at most ${MAX_ARRAY_JOBS} indexes up to ${MAX_ARRAY_INDEX}.`,
     );
-  const step = Number(/^[^,]*:(\d{1,7})\]?$/.exec(ranges)?.[1] ?? 1);
+  const step = Number(/:(\d{1,7})/.exec(ranges)?.[1] ?? 1);
   job.indexes = indexes;
   submission.array = {
     count: indexes.length,

@@ -5,6 +5,7 @@ import { splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
 import { hasEnded, isRunning, isSaved, type Job } from '../jobs/records/job-record.js';
 import { runningSteps, signalStep } from '../jobs/running/steps.js';
+import { readWithVariables } from './input-variables.js';
 import { type SlurmCommand, SUCCESS } from './invocation.js';
 import { selectJobs } from './job-selection.js';
 import { OptionReader, optionsOf, parsed } from './options.js';
@@ -21,9 +22,9 @@ const READER = new OptionReader(
 const hasStarted = ({ job }: { job: Job }): boolean => isRunning(job) || isSaved(job);
 
 export const scancel: SlurmCommand = (primary, invocation) => {
-  const { args, user } = invocation;
+  const { user } = invocation;
   const { runs } = primary;
-  const { options, operands } = READER.read(args);
+  const { options, operands } = readWithVariables(READER, invocation, 'scancel');
   const { steps = [], whole = [] } = Object.groupBy(operands.flatMap(splitList), (name) =>
     name.includes('.') ? 'steps' : 'whole',
   );

@@ -1,6 +1,6 @@
 import { TASK_UID } from '@drvs/contracts';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/commands/ranges.js';
-import { formatDuration, formatInstant } from '../jobs/commands/times.js';
+import { formatDuration } from '../jobs/commands/times.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
 import {
   elapsedMsOf,
@@ -32,8 +32,9 @@ import {
   uidOf,
 } from './job-selection.js';
 import { SLURM_VERSION } from './options.js';
-import { gresOf, type NodeInfo, nodeInfos } from './sinfo.js';
+import { gresOf, type NodeInfo, nodeInfos, nodesNamed } from './sinfo.js';
 import { eligibleOf, endOf, indexesOf, tresOf } from './squeue-fields.js';
+import { showInstant } from './time-format.js';
 
 /** Lines of `Name=value`. Undefined values are left out. */
 type Entry = Record<string, string | number | undefined>[];
@@ -71,7 +72,7 @@ export function show(
   if (is('partitions')) return [textOf(partitionOf(deps))];
   if (is('nodes')) {
     const nodes = nodeInfos(deps).filter(
-      ({ name }) => subject === undefined || parseHosts(subject).includes(name),
+      ({ name }) => subject === undefined || nodesNamed(deps, parseHosts(subject)).includes(name),
     );
     if (nodes.length === 0) throw new JobError(`Node ${subject} not found`);
     return nodes.map((node) => textOf(nodeOf(node)));
@@ -125,8 +126,12 @@ function jobOf(listed: Listed): Entry {
       TimeLimit: formatDuration(job.limitSeconds),
       TimeMin: 'N/A',
     },
-    { SubmitTime: formatInstant(submission.at), EligibleTime: formatInstant(eligibleOf(listed)) },
-    { StartTime: formatInstant(startOf(listed)), EndTime: formatInstant(endOf(listed)), Deadline: 'N/A' },
+    { SubmitTime: showInstant(listed, submission.at), EligibleTime: showInstant(listed, eligibleOf(listed)) },
+    {
+      StartTime: showInstant(listed, startOf(listed)),
+      EndTime: showInstant(listed, endOf(listed)),
+      Deadline: 'N/A',
+    },
     { Partition: submission.partition ?? PARTITION },
     {
       ReqNodeList: formatHosts(request.nodes ?? []) || '(null)',
@@ -221,7 +226,7 @@ function configOf(deps: SlurmDeps): string[] {
     SLURM_VERSION,
   };
   return [
-    `Configuration data as of ${formatInstant(Date.now())}`,
+    `Configuration data as of ${showInstant(deps, Date.now())}`,
     ...Object.entries(settings).map(([name, value]) => `${name.padEnd(23)} = ${value}`),
   ];
 }

@@ -6,6 +6,7 @@ import { formatShortDuration } from '../jobs/commands/times.js';
 import { PARTITION } from '../jobs/running/job-environment.js';
 import { jobSlices, nodeNamesOf } from '../jobs/scheduling/capacity.js';
 import { columnsOf, comparing, constantFields, type Field, linesOf } from './columns.js';
+import { readWithVariables } from './input-variables.js';
 import type { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader, parsed, parsePositive, SLURM_VERSION } from './options.js';
 
@@ -78,6 +79,10 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
 
 export const gresOf = ({ gpus }: NodeInfo): string => (gpus > 0 ? `gpu:${gpus}` : '(null)');
 
+/** The host name of a task, which SLURMD_NODENAME has, stands for the node that it is on. */
+export const nodesNamed = ({ table }: SlurmDeps, hosts: readonly string[]): string[] =>
+  hosts.map((host) => table.find(Number(/^task-(\d+)$/.exec(host)?.[1]))?.record.node ?? host);
+
 /** Allocated, idle, other, total. */
 function countsOf(nodes: NodeInfo[], size: (node: NodeInfo) => number): number[] {
   const sum = (of: (node: NodeInfo) => number): number => nodes.reduce((all, node) => all + of(node), 0);
@@ -132,10 +137,10 @@ const PROPERTIES: readonly Field<NodeInfo[]>[] = [
     |Comment|COMMENT|(null) |Extra|EXTRA|(null) |Port|PORT|6818`),
 ];
 
-export const sinfo: SlurmCommand = (deps, { args }) => {
-  const { options } = READER.read(args);
+export const sinfo: SlurmCommand = (deps, invocation) => {
+  const { options } = readWithVariables(READER, invocation, 'sinfo');
   const [names, states] = [
-    parsed(options, 'nodes', parseHosts),
+    parsed(options, 'nodes', (text) => nodesNamed(deps, parseHosts(text))),
     options.get('states')?.toLowerCase().split(','),
   ];
   const nodes = nodeInfos(deps).filter(

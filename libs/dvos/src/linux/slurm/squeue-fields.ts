@@ -2,13 +2,14 @@
 
 import { TASK_UID } from '@drvs/contracts';
 import { formatHosts } from '../jobs/commands/ranges.js';
-import { formatInstant, formatShortDuration } from '../jobs/commands/times.js';
+import { formatShortDuration } from '../jobs/commands/times.js';
 import { elapsedMsOf, hostOf, leftMsOf, qosOf, shownStateOf, sizeOf } from '../jobs/records/job-record.js';
 import { nodesOf } from '../jobs/records/job-row.js';
 import { filesOf, PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
 import { formatDependency } from '../jobs/scheduling/dependencies.js';
 import { constantFields, Field, formatMiB } from './columns.js';
 import { Listed, licensesOf, priorityOf, reasonOf, STATE_CODES, startOf, uidOf } from './job-selection.js';
+import { showInstant } from './time-format.js';
 
 export const nameOf = ({ jobs, job, indexes }: Listed): string => jobs.table.nameOf(job, indexes);
 export const indexesOf = (listed: Listed): string | undefined =>
@@ -49,9 +50,9 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['M', 'TimeUsed', 'TIME', ({ job }) => formatShortDuration(elapsedMsOf(job) / 1_000)],
   ['l', 'TimeLimit', 'TIME_LIMIT', ({ job }) => formatShortDuration(job.limitSeconds)],
   ['L', 'TimeLeft', 'TIME_LEFT', ({ job }) => formatShortDuration(Math.max(0, leftMsOf(job)) / 1_000)],
-  ['V', 'SubmitTime', 'SUBMIT_TIME', ({ submission }) => formatInstant(submission.at)],
-  ['S', 'StartTime', 'START_TIME', (listed) => formatInstant(startOf(listed), 'N/A')],
-  ['e', 'EndTime', 'END_TIME', (listed) => formatInstant(endOf(listed), 'N/A')],
+  ['V', 'SubmitTime', 'SUBMIT_TIME', (row) => showInstant(row, row.submission.at)],
+  ['S', 'StartTime', 'START_TIME', (listed) => showInstant(listed, startOf(listed), 'N/A')],
+  ['e', 'EndTime', 'END_TIME', (listed) => showInstant(listed, endOf(listed), 'N/A')],
   ['D', 'NumNodes', 'NODES', ({ job, submission }) => sizeOf(job, submission).parts],
   ['C', 'NumCPUs', 'CPUS', ({ job, submission }) => sizeOf(job, submission).cpus],
   ['c', 'MinCpus', 'MIN_CPUS', ({ submission }) => submission.request.cpusPerRank],
@@ -91,8 +92,8 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['Q', 'PriorityLong', 'PRIORITY', priorityOf],
   ['W', 'Licenses', 'LICENSES', licensesOf],
   ['', 'Cluster', 'CLUSTER', ({ cluster }) => cluster],
-  ['', 'AccrueTime', 'ACCRUE_TIME', (listed) => formatInstant(eligibleOf(listed), 'N/A')],
-  ['', 'EligibleTime', 'ELIGIBLE_TIME', (listed) => formatInstant(eligibleOf(listed), 'N/A')],
+  ['', 'AccrueTime', 'ACCRUE_TIME', (listed) => showInstant(listed, eligibleOf(listed), 'N/A')],
+  ['', 'EligibleTime', 'ELIGIBLE_TIME', (listed) => showInstant(listed, eligibleOf(listed), 'N/A')],
   [
     '',
     'PendingTime',

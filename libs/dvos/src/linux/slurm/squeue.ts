@@ -1,5 +1,6 @@
 import { unknownJob } from '../jobs/job-error.js';
 import { columnsOf, comparing, linesOf } from './columns.js';
+import { readWithVariables } from './input-variables.js';
 import type { SlurmCommand } from './invocation.js';
 import { elementsOf, inOrder, type Listed, selectJobs } from './job-selection.js';
 import { OptionReader, parsed, parsePositive } from './options.js';
@@ -21,7 +22,7 @@ const FORMATS = {
 };
 
 export const squeue: SlurmCommand = (deps, { args, env, user }) => {
-  const { options, operands } = READER.read(args);
+  const { options, operands } = readWithVariables(READER, { args, env }, 'squeue');
   const names = [options.get('jobs') || [], operands].flat();
   const repeatSeconds = parsed(options, 'iterate', parsePositive);
   if (options.has('steps')) return { lines: stepLines(deps, options, names, user), repeatSeconds };

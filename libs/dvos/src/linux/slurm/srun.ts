@@ -18,6 +18,7 @@ import {
   type StepRoom,
 } from '../jobs/running/steps.js';
 import { useHostFile } from './host-file.js';
+import { optionsOfVariables, override, readWithVariables } from './input-variables.js';
 import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
   JOB_OPTIONS,
@@ -52,29 +53,18 @@ const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', `n
 });
 /** When `srun` asks for a job of its own, these describe that job, and its step has all of it. */
 const OF_ALLOCATION = ['exclusive', 'gres', 'gpus', 'gpus-per-node', 'mem', 'mem-per-cpu'];
-/** The options that these variables give, unless the command line has them. */
-const VARIABLES = {
-  label: 'SLURM_LABELIO',
-  'cpus-per-task': 'SRUN_CPUS_PER_TASK',
-  exact: 'SLURM_EXACT',
-  export: 'SLURM_EXPORT_ENV',
-  overcommit: 'SLURM_OVERCOMMIT',
-  unbuffered: 'SLURM_UNBUFFEREDIO',
-};
 const MAX_RUNNING_STEPS = 256;
 const ANNOUNCE_WAIT_MS = 500;
 
 export const srun: SlurmCommand = async (deps, invocation) => {
-  const { options, operands: command } = SRUN.read(invocation.args);
+  const { options: own, operands: command } = readWithVariables(SRUN, invocation, 'srun', 'srunOwn');
+  const id = own.get('jobid') ?? invocation.env.SLURM_JOB_ID;
+  const options =
+    id === undefined ? override(optionsOfVariables(SRUN, invocation.env, 'srunOutsideJob'), own) : own;
   if (options.get('mpi') === 'list')
     return { lines: ['MPI plugin types are...', '\tnone', '\tpmi2', '\tpmix'] };
   if (command.length === 0) throw new JobError('No command given to execute.', { prefix: 'NAME: fatal: ' });
   requireUnicode(invocation.args);
-  for (const [name, variable] of Object.entries(VARIABLES)) {
-    const value = invocation.env[variable];
-    if (value && !options.has(name)) options.set(name, value);
-  }
-  const id = options.get('jobid') ?? invocation.env.SLURM_JOB_ID;
   const isMpi = servesMpi(options, invocation);
   const hosts = await useHostFile(options, invocation);
   if (hosts && !options.has('ntasks')) options.set('ntasks', String(hosts.length));
@@ -107,7 +97,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
 };
 
 export const salloc: SlurmCommand = async (deps, invocation) => {
-  const { options, operands } = SALLOC.read(invocation.args);
+  const { options, operands } = readWithVariables(SALLOC, invocation, 'salloc');
   requireUnicode(invocation.args);
   await useHostFile(options, invocation);
   const name = options.has('no-shell') ? 'no-shell' : 'interactive';
@@ -118,7 +108,7 @@ export const salloc: SlurmCommand = async (deps, invocation) => {
     await deps.whileUnderWay(() => deps.jobs.table.save(job).catch(logFailure('storing an allocation')));
     return [...granted, ...SUCCESS];
   }
-  const step = newStep(invocation);
+  const step = { ...newStep(invocation), isQuiet: options.has('quiet') || undefined };
   await storeStep(deps, job, step, invocation);
   const command = operands.length > 0 ? operands : [invocation.env.SHELL ?? '/bin/sh'];
   return [

@@ -28,8 +28,8 @@ export async function followStep(
     // The job may have been requeued during the measurement.
     if (step && job?.run?.steps.includes(step))
       await deps.whileUnderWay(async () => deps.runs.endStep(job, step, worst));
-    const text =
-      command === 'salloc' ? `salloc: Relinquishing job allocation ${id}\n` : failuresOf(exits, step);
+    const relinquished = step?.isQuiet ? '' : `salloc: Relinquishing job allocation ${id}\n`;
+    const text = command === 'salloc' ? relinquished : failuresOf(exits, step);
     return ['err', text, 'exit', `${worst.signal === OOM_SIGNAL ? 1 : shellCodeOf(worst)}`];
   }
   const isOver = (): boolean => job?.run === undefined || job.endedAt !== undefined;

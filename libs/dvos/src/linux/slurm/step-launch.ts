@@ -16,6 +16,7 @@ import { isLauncherVariable, mpiServerRequest, UNTIL_SERVED } from '../jobs/runn
 import { cpusOfStep, MPI_LAUNCHER, memoryLimitOfStep } from '../jobs/running/steps.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
+import { propagatedLimits } from './limits.js';
 import { type Options, oneOf, parseCount, parsed } from './options.js';
 import { askAboutStep } from './step-follow.js';
 
@@ -183,6 +184,7 @@ function stepEnvironment(
     }),
     ...(options.has('ntasks-per-node') && { SLURM_NTASKS_PER_NODE: options.get('ntasks-per-node') }),
     ...(options.has('job-name') && step.name !== SSH_STEP && { SLURM_JOB_NAME: step.name }),
+    ...propagatedLimits(options, env),
     TMPDIR: kept.TMPDIR ?? '/tmp',
     ...(options.has('cpus-per-task') && { SLURM_CPUS_PER_TASK: step.cpusPerRank }),
     ...(options.has('unbuffered') && { PYTHONUNBUFFERED: 1 }),

@@ -112,6 +112,8 @@ const Step = z.object({
   /** How many processes the kernel had killed at the job's memory limit when it started. */
   earlierMemoryKills: z.int().optional(),
   isOverlapping: z.boolean(),
+  /** It is the command of `salloc --quiet`. */
+  isQuiet: z.boolean().optional(),
   /** Release 0.5.0 or an earlier one has started its ranks through `mpirun`. */
   isMpi: z.boolean(),
   startedAt: z.number(),
