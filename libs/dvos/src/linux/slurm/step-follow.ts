@@ -54,7 +54,9 @@ const shellCodeOf = ({ code, signal }: Exit): number => (signal ? 128 + signal :
 /** As in Slurm, a killed rank is out of memory if the kernel has killed at the job's limit during its step. */
 async function withMemoryKills(deps: SlurmDeps, job: Job, step: Step, exits: Exit[]): Promise<Exit[]> {
   const isKilled = (exit: Exit): boolean => shellCodeOf(exit) === 128 + SIGKILL;
-  if (!exits.some(isKilled) || step.name === SSH_STEP || job.run!.stop) return exits;
+  // The kernel may have killed a rank that was above its step's limit too. That kill must not count for a later step.
+  const isKilledOrOver = (exit: Exit): boolean => isKilled(exit) || exit.signal === OOM_SIGNAL;
+  if (!exits.some(isKilledOrOver) || step.name === SSH_STEP || job.run!.stop) return exits;
   await measure(deps);
   if (memoryKillsOf(deps.table, job) <= (step.earlierMemoryKills ?? 0)) return exits;
   return exits.map((exit) => (isKilled(exit) ? { code: 0, signal: OOM_SIGNAL } : exit));
