@@ -342,7 +342,7 @@ async function reopen(settings = {}): Promise<void> {
   for (const name of ['ana', 'beto', 'carla']) await people.table?.ensure({ id: `id-${name}`, name });
 }
 
-async function slurm(user: string, line: string): Promise<string> {
+async function slurm(user: string, line: string, env = {}): Promise<string> {
   const [name, ...args] = line.split(' ');
   const { jobs, runs, scheduling, system } = primary;
   const deps = { ...system.parts, jobs, runs, scheduling };
@@ -350,7 +350,7 @@ async function slurm(user: string, line: string): Promise<string> {
     args,
     user,
     manages: user === 'carla',
-    env: {},
+    env,
   });
   return [...(reply.lines ?? [])].join('\n');
 }
@@ -721,18 +721,16 @@ describe('a project', () => {
     expect(await slurm('ana', 'sacctmgr -nP show assoc user=ana format=account')).toBe('optics');
   });
 
-  test('is among the accounts that Snakemake checks, and so is any that a job has used without projects', async () => {
-    const listed = () => slurm('ana', 'sacctmgr -nP -s list user ana format=account%256');
+  test('is among the accounts that Snakemake checks, which without projects are only SBATCH_ACCOUNT', async () => {
+    const listed = (env?) => slurm('ana', 'sacctmgr -nP -s list user ana format=account%256', env);
     linux.projects.push({ ...optics, name: 'lenses' });
     expect(await listed()).toBe('optics\nlenses');
-    await submit(1, { user: 'beto', account: 'root' });
     linux.projects = [];
-    expect(await listed()).toBe('');
+    await submit(1, { account: 'former' });
+    await expect(listed()).rejects.toThrow('export SBATCH_ACCOUNT=NAME');
     expect(await slurm('ana', 'sshare -U --format Account%256 --noheader')).toBe('');
     expect(await slurm('ana', 'sshare -UnP --format User')).toBe('ana');
-    expect(await slurm('beto', 'sacctmgr -nP -s list user beto format=account%256')).toBe('root');
-    await submit(1, { account: 'former' });
-    expect(await listed()).toBe('former');
+    expect(await listed({ SBATCH_ACCOUNT: 'unused' })).toBe('unused');
   });
 
   test('past its budget holds new jobs until that is raised, and ends none', async () => {

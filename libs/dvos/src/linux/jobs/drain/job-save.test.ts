@@ -369,7 +369,7 @@ describe('a saved job', () => {
   test('gets its signals once when it continues, also after a failover', async () => {
     const deps = { ...primary.system.parts, jobs: primary.jobs, runs: primary.runs };
     for (const name of ['USR1', 'USR1', 'TERM'])
-      await scancel(deps, { args: ['-b', '-s', name, '1'], user: 'ana' });
+      await scancel(deps, { args: ['-b', '-s', name, '1'], user: 'ana', env: {} });
     const signal = jest.spyOn(InitSession.prototype, 'signal');
     await failOver();
     await until(() => signal.mock.calls.length > 0);
