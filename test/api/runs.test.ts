@@ -1,4 +1,4 @@
-import { DrvsError, ExitStatus, type RunView, withBody } from '@drvs/contracts';
+import { DrvsError, ExitStatus, type OffsetRange, type RunView, withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { runRepository } from '../../apps/api/src/drvms/runs/run.repository.js';
 import { RunRecorder } from '../../apps/api/src/drvms/runs/run-recorder.js';
@@ -12,7 +12,10 @@ const MIB = 1_048_576;
 let site: StartedCluster;
 let agent: AgentPeer;
 let lastPid = 0;
-const programs = new Map<number, { output: Buffer; exit: ExitStatus | null; isStored?: boolean }>();
+const programs = new Map<
+  number,
+  { output: Buffer; exit: ExitStatus | null; isStored?: boolean; superseded?: OffsetRange[] }
+>();
 const pidsByKey = new Map<unknown, number>();
 
 const containerCall: ContainerCall = async (_drvm, method, params, context) => {
@@ -25,7 +28,7 @@ const containerCall: ContainerCall = async (_drvm, method, params, context) => {
   }
   const { pid, offset } = params as { pid: number; offset: number };
   if (!programs.has(pid)) throw new DrvsError('NotFound', `the DRVM has no process ${pid}`);
-  const { output, exit, isStored } = programs.get(pid)!;
+  const { output, exit, isStored, superseded } = programs.get(pid)!;
   if (method === 'process.readOutput') return withBody({ offset }, output.subarray(offset, offset + MIB));
   if (method === 'process.deleteOutput') {
     programs.delete(pid);
@@ -38,6 +41,7 @@ const containerCall: ContainerCall = async (_drvm, method, params, context) => {
     lost: 0,
     exit,
     storedBytes: isStored ? output.length : undefined,
+    superseded,
   };
 };
 
@@ -68,8 +72,8 @@ function write(pid: number, more: string | Buffer): void {
   program.output = Buffer.concat([program.output, Buffer.from(more)]);
 }
 
-async function outputOf(drvm: string, run: number): Promise<string> {
-  const response = await fetch(`${site.api.url}/api/v1/drvms/${drvm}/runs/${run}/output`, {
+async function outputOf(drvm: string, run: number, query = ''): Promise<string> {
+  const response = await fetch(`${site.api.url}/api/v1/drvms/${drvm}/runs/${run}/output${query}`, {
     headers: { authorization: `Bearer ${site.admin}` },
   });
   expect(response.headers.get('content-disposition')).toContain(
@@ -118,6 +122,23 @@ test('records a run when its exit is reported, and shows it while the DRVM is st
   expect(Date.parse(run.endedAt)).toBeLessThanOrEqual(Date.now());
   expect(await outputOf('reported', 1)).toBe('a\xf1o\0\r\n');
   await expect(rest('GET', 'drvms/reported/runs/2')).rejects.toMatchObject({ code: 'NotFound' });
+});
+
+test('leaves the text of lost runs out of the saved output, unless all is asked for', async () => {
+  await create('restarted');
+  const lost = 'x'.repeat(MIB);
+  const pid = await start('restarted', `first ${lost}second lost third`);
+  const superseded = [
+    { start: 6, end: MIB + 6 },
+    { start: MIB + 13, end: MIB + 18 },
+  ];
+  Object.assign(programs.get(pid)!, { isStored: true, exit: exitWith(0), superseded });
+  expect(await outputOf('restarted', 1)).toBe('first second third');
+  expect(await outputOf('restarted', 1, '?all=true')).toBe(`first ${lost}second lost third`);
+  expect(await runsOf('restarted')).toMatchObject([{ supersededBytes: MIB + 5, lostBytes: 0 }]);
+  // The database has the last MiB.
+  programs.delete(pid);
+  expect(await outputOf('restarted', 1)).toBe('second third');
 });
 
 test('records an event that is sent again once, whether or not the first one had arrived', async () => {

@@ -28,6 +28,13 @@ export const Attach = z
   .meta({ description: 'The process waits for the client to acknowledge its output, so none is dropped.' });
 export type Attach = z.infer<typeof Attach>;
 
+export const OffsetRange = z.object({ start: z.int(), end: z.int() });
+export type OffsetRange = z.infer<typeof OffsetRange>;
+
+export const SupersededOutput = z.array(OffsetRange).meta({
+  description: 'The parts of the output that a lost run has printed, and that a later run has replaced.',
+});
+
 export const InputStatus = z.object({
   nextOffset: z.int().meta({ description: 'Bytes accepted so far. Send the rest again from here.' }),
   closed: z.boolean().meta({ description: 'The input or the process has ended.' }),

@@ -1,7 +1,7 @@
 /** The processes of a DRVM, and the methods that start, watch and move them. */
 
 import { z } from 'zod';
-import { Attach } from './attachment.js';
+import { Attach, SupersededOutput } from './attachment.js';
 import { ExitStatus } from './exit-status.js';
 import { MoveCheck } from './linux-checkpoint.js';
 import type { ContainerContracts } from './method-contract.js';
@@ -185,6 +185,7 @@ export const ProcessMethods = {
       exit: ExitStatus.nullable(),
       /** Of a run whose output is kept whole: how much of it before `nextOffset` is in the pool. */
       storedBytes: z.number().optional(),
+      superseded: SupersededOutput.optional(),
     }),
   },
   /** The migration mechanism, with the place said by the caller; the same key twice gives the same result. */

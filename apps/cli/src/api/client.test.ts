@@ -167,7 +167,7 @@ describe('the output of a process', () => {
 
   const follow = async (
     respond: Responder,
-  ): Promise<{ bytes: Buffer; peer: HttpPeer; exitCode: number | undefined }> => {
+  ): Promise<{ bytes: Buffer; peer: HttpPeer; exitCode: number | undefined; isMixed?: true }> => {
     await using peer = await HttpPeer.start(respond);
     using client = new ApiClient({ url: peer.url, token: null, session: null });
     const parts: Buffer[] = [];
@@ -181,8 +181,21 @@ describe('the output of a process', () => {
       },
       { follow: true },
     );
-    return { bytes: Buffer.concat(parts), peer, exitCode: end.exit?.exitCode };
+    return { bytes: Buffer.concat(parts), peer, exitCode: end.exit?.exitCode, isMixed: end.isMixed };
   };
+
+  test.each([
+    ['stdout', true],
+    ['stderr', undefined],
+  ])('knows, also after a break, whether text that it got on %s is superseded', async (stream, isMixed) => {
+    const end = JSON.stringify({ ...JSON.parse(last), superseded: [{ start: 0, end: 10 }] });
+    const followed = await follow(({ query }, response) => {
+      response.writeHead(200, { 'content-type': 'application/x-ndjson' });
+      const isFirst = query.get('offset') === '0';
+      response.end(isFirst ? line(0, 10).replace('stdout', stream) : `${line(10, text.length)}${end}\n`);
+    });
+    expect(followed.isMixed).toBe(isMixed);
+  });
 
   test('goes on at the offset reached when the connection breaks anywhere, also within a line', async () => {
     let asked = 0;

@@ -3,7 +3,7 @@
  * {stream, offset, base64} and a last {exit, nextOffset, lost}; after a break it goes on at the offset reached, so that
  * nothing is lost and nothing is said twice.
  */
-import { type ExitStatus, valueOr } from '@drvs/contracts';
+import { type ExitStatus, type OffsetRange, valueOr } from '@drvs/contracts';
 import { Failure } from '../failure.js';
 import { type ApiClient, FOLLOW_RETRY_MS, isNodeAway, isPassing, type ProcessId, sleep } from './client.js';
 
@@ -17,11 +17,13 @@ export interface OutputEnd {
   nextOffset: number;
   /** Bytes that were no longer kept when they were asked for. */
   lost: number;
+  /** Some of what the sink got as standard output is from a run that was lost since, and a later run has replaced it. */
+  isMixed?: true;
 }
 
 type Line =
   | { stream: 'stdout' | 'stderr'; offset: number; base64: string }
-  | { exit: ExitStatus | null; nextOffset: number; lost: number };
+  | { exit: ExitStatus | null; nextOffset: number; lost: number; superseded?: OffsetRange[] };
 
 /** A line longer than this is not one of ours: chunks are far smaller. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
@@ -62,6 +64,7 @@ export async function followOutput(
 ): Promise<OutputEnd> {
   let next = offset;
   let lost = 0;
+  const printed: OffsetRange[] = [];
   let lastByteAt = performance.now();
   for (;;) {
     let openedAt = Number.POSITIVE_INFINITY;
@@ -86,12 +89,14 @@ export async function followOutput(
           if (known < bytes.length)
             await sink.write(value.stream, bytes.subarray(known), value.offset + bytes.length);
           next = Math.max(next, value.offset + bytes.length);
+          if (value.stream === 'stdout') extend(printed, { start: value.offset + known, end: next });
         } else {
           if (value.exit === null && follow) break;
           return {
             exit: value.exit,
             nextOffset: Math.max(next, value.nextOffset),
             lost: Math.max(lost + Math.max(0, value.nextOffset - next), value.lost),
+            ...(overlaps(value.superseded ?? [], printed) && { isMixed: true }),
           };
         }
       }
@@ -111,6 +116,15 @@ export async function followOutput(
     await sleep(RECONNECT_PAUSE_MS, signal);
   }
 }
+
+function extend(ranges: OffsetRange[], added: OffsetRange): void {
+  const last = ranges.at(-1);
+  if (last?.end === added.start) last.end = added.end;
+  else ranges.push(added);
+}
+
+const overlaps = (some: readonly OffsetRange[], others: readonly OffsetRange[]): boolean =>
+  some.some((a) => others.some((b) => Math.max(a.start, b.start) < Math.min(a.end, b.end)));
 
 /** null for an empty line (sent to keep the connection open) or one that a break cut off. */
 function parseLine(line: string): Line | null {

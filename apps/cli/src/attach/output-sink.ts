@@ -43,7 +43,12 @@ export function noteEnding(shell: Shell, pid: number, { reason, signal, exitCode
 }
 
 /** @throws Failure OutputLost, with `exitCode` unless that is 0 */
-export function assertComplete({ lost, nextOffset }: OutputEnd, exitCode = 0): void {
+export function assertComplete({ lost, nextOffset, isMixed }: OutputEnd, exitCode = 0): void {
+  if (isMixed)
+    throw new Failure('OutputLost', 'the standard output that was printed here includes text of a lost run', {
+      hint: 'Read the output without that text with `drvs logs`.',
+      exitCode: exitCode || undefined,
+    });
   if (lost === 0) return;
   throw new Failure('OutputLost', `${lost} of ${nextOffset} bytes of output are no longer kept`, {
     hint: 'A linux or vm DRVM keeps all output of a detached run until it is deleted. Otherwise a DRVM keeps up to the last 8 MiB of a program, and the first 1 MiB of a batch job.',

@@ -26,26 +26,37 @@ export function registerRuns(program: Command, shell: Shell): void {
     .description('print the saved output of a run, also while its DRVM is stopped')
     .argument('<drvm>')
     .argument('[run]', 'the number from `drvs runs` (default: the newest)', parseCount)
+    .option('--all', 'include the output of lost runs that a restart or a resume has replaced')
     .option('--delete', 'delete the output instead, to free disk space')
     .option('-y, --yes', 'do not ask for confirmation')
-    .action(async (drvm: string, given: number | undefined, options: { delete?: boolean; yes?: boolean }) => {
-      const { api } = shell;
-      const run = given ?? (await api.list('/drvms/{drvm}/runs', { drvm, max: 1 }))[0]?.number;
-      if (run === undefined)
-        throw new Failure('NotFound', `${drvm} has no runs`, { hint: 'Start a program with `drvs run`.' });
-      if (!options.delete) return printOutput(shell, drvm, run);
-      await shell.confirm(`Delete the output of run ${run} of ${drvm}?`, options.yes);
-      await api.delete('/drvms/{drvm}/runs/{run}/output', { drvm, run });
-      const view = await api.get('/drvms/{drvm}/runs/{run}', { drvm, run });
-      shell.result(view, () => `the output of run ${run} is deleted\n`);
-    });
+    .action(
+      async (
+        drvm: string,
+        given: number | undefined,
+        options: { all?: boolean; delete?: boolean; yes?: boolean },
+      ) => {
+        const { api } = shell;
+        const run = given ?? (await api.list('/drvms/{drvm}/runs', { drvm, max: 1 }))[0]?.number;
+        if (run === undefined)
+          throw new Failure('NotFound', `${drvm} has no runs`, { hint: 'Start a program with `drvs run`.' });
+        if (!options.delete) return printOutput(shell, drvm, run, options.all);
+        await shell.confirm(`Delete the output of run ${run} of ${drvm}?`, options.yes);
+        await api.delete('/drvms/{drvm}/runs/{run}/output', { drvm, run });
+        const view = await api.get('/drvms/{drvm}/runs/{run}', { drvm, run });
+        shell.result(view, () => `the output of run ${run} is deleted\n`);
+      },
+    );
 }
 
-async function printOutput(shell: Shell, drvm: string, run: number): Promise<void> {
+async function printOutput(shell: Shell, drvm: string, run: number, all?: boolean): Promise<void> {
   const pieces: Buffer[] = [];
   const sink = sinkOf(shell);
   let received = 0;
-  for await (const piece of await shell.api.open('get', '/drvms/{drvm}/runs/{run}/output', { drvm, run })) {
+  for await (const piece of await shell.api.open('get', '/drvms/{drvm}/runs/{run}/output', {
+    drvm,
+    run,
+    query: { all },
+  })) {
     received += piece.length;
     if (shell.isJson) pieces.push(piece);
     else await sink.write('stdout', piece);
@@ -55,9 +66,14 @@ async function printOutput(shell: Shell, drvm: string, run: number): Promise<voi
   else if (view.state !== 'exited') shell.note(`drvs: run ${run} ${UNFINISHED[view.state]}`);
   else
     noteEnding(shell, view.pid, { reason: view.reason, signal: view.signal, exitCode: view.exitCode ?? 0 });
+  const omitted = all ? 0 : view.supersededBytes;
+  if (omitted > 0)
+    shell.note(`drvs: ${omitted} bytes that a lost run has printed are left out; --all includes them`);
   // A run that goes on has printed more since.
   const lost =
-    view.state === 'running' ? view.lostBytes : Math.max(view.lostBytes, view.outputBytes - received);
+    view.state === 'running'
+      ? view.lostBytes
+      : Math.max(view.lostBytes, view.outputBytes - omitted - received);
   if (!lost) return;
   throw new Failure(
     'OutputLost',

@@ -21,6 +21,9 @@ export const RunView = z
     outputBytes: z.number().describe('All that it had written when its output was last saved'),
     keptBytes: z.int().describe('How much of the end of that is kept, counted up to 2 GiB'),
     lostBytes: z.number().describe('How much of its beginning is not kept'),
+    supersededBytes: z
+      .number()
+      .describe('How much of what is kept is from lost runs that a later run has replaced'),
   })
   .describe('A program that a user started');
 export type RunView = z.infer<typeof RunView>;

@@ -1,5 +1,5 @@
 /** The run history in the backup before a deletion: one more snapshot, of a tar archive with `N.json` and then `N.txt` for each run. */
-import type { ArchiveBatch, ArchiveEntry } from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveEntry, SupersededOutput } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Restic } from './restic.js';
 import { type About, ARCHIVE, backupTags, counted, type Manifest } from './stored-backup.js';
@@ -24,6 +24,7 @@ export const StoredRun = z.object({
   cause: z.string().nullish(),
   /** All that it printed. `N.txt` is the end of that. */
   outputBytes: z.int(),
+  superseded: SupersededOutput.default([]),
   /** That end was in the storage pool, and not only in the database. */
   isInPool: z.boolean(),
 });

@@ -5,6 +5,7 @@ import {
   OperationView,
   ProcessRow,
   StartProcess,
+  SupersededOutput,
 } from '@drvs/contracts';
 import { Get, Param, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
@@ -53,7 +54,12 @@ const ListQuery = z.object({ ended: z.stringbool().default(false) });
 const ProcessList = z.object({ items: z.array(ProcessRow), nextCursor: z.null() });
 const OutputLine = z.union([
   z.object({ stream: z.string(), offset: z.int(), base64: z.string() }),
-  z.object({ exit: ExitStatus.nullable(), nextOffset: z.int(), lost: z.int() }),
+  z.object({
+    exit: ExitStatus.nullable(),
+    nextOffset: z.int(),
+    lost: z.int(),
+    superseded: SupersededOutput.optional(),
+  }),
 ]);
 
 @RestController('api/v1/drvms/:drvm/processes', 'processes')
@@ -211,7 +217,7 @@ export class ProcessesController {
       const end = await (attached && follow
         ? this.attachments.whileReading(actor, drvm, pid, signal, read)
         : read());
-      await write({ exit: end.exit, nextOffset: end.nextOffset, lost: end.lost });
+      await write({ exit: end.exit, nextOffset: end.nextOffset, lost: end.lost, superseded: end.superseded });
       lines.end();
     } catch (error) {
       if (!lines.hasBegun) throw error;

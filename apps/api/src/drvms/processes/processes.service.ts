@@ -8,6 +8,7 @@ import {
   type MigrationPreview,
   msg,
   NO_PRE_COPY,
+  type OffsetRange,
   type OperationView,
   PRE_COPY_TRAIT,
   type ProcessRow,
@@ -49,6 +50,7 @@ export interface OutputEnd {
   nextOffset: number;
   /** Bytes that are no longer kept. */
   lost: number;
+  superseded?: OffsetRange[];
 }
 
 const PieceHeader = z.object({ stream: z.enum(['stdout', 'stderr']), offset: z.number() });

@@ -166,11 +166,12 @@ export class RunRecorder extends RecurringService {
       tail.add((header as { offset: number }).offset, bytes);
     const reply = await this.#read(drvm, run, Number(run.outputBytes), { signal, onChunk });
     if (reply === null) return runRepository.abandon(this.database.unrestricted, run);
-    const { exit, nextOffset, storedBytes = 0 } = reply;
+    const { exit, nextOffset, storedBytes = 0, superseded } = reply;
     const hasMore = nextOffset > run.outputBytes;
     if (!hasMore && !exit) return;
     await this.database.system(async (tx) => {
-      if (hasMore) await runRepository.appendOutput(tx, run, { ...tail.until(nextOffset), storedBytes });
+      if (hasMore)
+        await runRepository.appendOutput(tx, run, { ...tail.until(nextOffset), storedBytes, superseded });
       if (!exit) return;
       await runRepository.finish(tx, run, stateOfExit(exit), exit);
       await runRepository.prune(tx, run.drvmId);

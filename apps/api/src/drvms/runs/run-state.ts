@@ -3,6 +3,7 @@ import {
   type ExitStatus,
   isFailureCause,
   NODE_DOWN_AFTER_MS,
+  type OffsetRange,
   type RunView,
 } from '@drvs/contracts';
 import type { Run } from '../../gen/client.js';
@@ -30,10 +31,24 @@ function shownState({ state }: Run, drvm: DrvmRow): RunView['state'] {
   return isPrimaryLost(drvm) ? 'lost' : 'running';
 }
 
+/** The parts of a range of the run's output that are not superseded. */
+export const currentPartsOf = (run: Run, whole: OffsetRange): OffsetRange[] =>
+  (run.superseded as OffsetRange[]).reduce(
+    (parts, cut) =>
+      parts
+        .flatMap(({ start, end }) => [
+          { start, end: Math.min(end, cut.start) },
+          { start: Math.max(start, cut.end), end },
+        ])
+        .filter(({ start, end }) => start < end),
+    [whole],
+  );
+
 export function runViewOf(run: Run, drvm: DrvmRow): RunView {
   const { number, pid, command, startedBy, startedAt, exitCode, signal, reason, cause } = run;
   const outputBytes = Number(run.outputBytes);
   const keptBytes = Math.max(run.keptBytes, Number(run.storedBytes));
+  const current = currentPartsOf(run, { start: outputBytes - keptBytes, end: outputBytes });
   const state = shownState(run, drvm);
   const endedAt = state === 'running' ? null : run.endedAt;
   const until = state === 'running' ? new Date() : endedAt;
@@ -44,5 +59,6 @@ export function runViewOf(run: Run, drvm: DrvmRow): RunView {
     ...{ exitCode, signal, reason, cause, outputBytes },
     keptBytes: Math.min(keptBytes, MAX_GRAPHQL_INT),
     lostBytes: outputBytes - keptBytes,
+    supersededBytes: current.reduce((left, { start, end }) => left - (end - start), keptBytes),
   };
 }

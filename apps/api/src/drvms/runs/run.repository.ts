@@ -1,4 +1,4 @@
-import { type ExitStatus, RUN_TAIL_BYTES, type RunView } from '@drvs/contracts';
+import { type ExitStatus, type OffsetRange, RUN_TAIL_BYTES, type RunView } from '@drvs/contracts';
 import type { Prisma, Run } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -19,6 +19,7 @@ export interface MoreOutput {
   hasGap: boolean;
   /** How much of the output before `end` is in the DRVM's pool. */
   storedBytes: number;
+  superseded?: OffsetRange[];
 }
 
 const keyOf = ({ drvmId, number }: Run) => ({ drvmId, number });
@@ -79,7 +80,7 @@ export const runRepository = {
   async appendOutput(
     tx: Transaction,
     run: Run,
-    { bytes, end, hasGap, storedBytes }: MoreOutput,
+    { bytes, end, hasGap, storedBytes, superseded }: MoreOutput,
   ): Promise<void> {
     const { drvmId, number } = run;
     const [row] = await tx.$queryRaw<{ saved: bigint }[]>`
@@ -96,7 +97,7 @@ export const runRepository = {
       ON CONFLICT (drvm_id, number) DO UPDATE SET bytes = excluded.bytes`;
     await tx.run.updateMany({
       where: keyOf(run),
-      data: { outputBytes: end, keptBytes: kept.length, storedBytes },
+      data: { outputBytes: end, keptBytes: kept.length, storedBytes, superseded },
     });
   },
 

@@ -2,6 +2,7 @@ import { Readable } from 'node:stream';
 import { type Page, RunView } from '@drvs/contracts';
 import { Delete, Get, Param, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { attachmentHeaders } from '../../platform/http/attachment.js';
@@ -11,6 +12,13 @@ import { ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { RunNumber, RunsService } from './runs.service.js';
+
+const OutputQuery = z.object({
+  all: z
+    .stringbool()
+    .default(false)
+    .describe('Include what lost runs have printed, and a later run has replaced'),
+});
 
 @RestController('api/v1/drvms/:drvm/runs', 'processes')
 export class RunsController {
@@ -50,9 +58,10 @@ export class RunsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('run', new ZodPipe(RunNumber)) run: number,
+    @ParsedQuery(OutputQuery) query: z.infer<typeof OutputQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
-    const { name, pieces } = await this.runs.output(actor, drvm, run);
+    const { name, pieces } = await this.runs.output(actor, drvm, run, query);
     await reply
       .headers(attachmentHeaders(name, OCTET_STREAM))
       .send(Readable.from(pieces, { objectMode: false, highWaterMark: 1 }));

@@ -45,7 +45,9 @@ export class RunsResolver {
     @IdArg('drvm') drvm: string,
     @IntArg('run') run: number,
   ): Promise<string> {
-    return text(Readable.from((await this.service.output(actor, drvm, run, RUN_TAIL_BYTES)).pieces));
+    return text(
+      Readable.from((await this.service.output(actor, drvm, run, { maxBytes: RUN_TAIL_BYTES })).pieces),
+    );
   }
 
   @Mutation(() => Boolean, { description: 'Deletes the saved output of a run, to free disk space' })

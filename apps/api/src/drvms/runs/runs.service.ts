@@ -12,8 +12,8 @@ import { askerFor } from '../access/person.js';
 import { type DrvmRow, findAccessibleDrvm } from '../model/drvm-view.js';
 import { runRepository } from './run.repository.js';
 import { RunRecorder } from './run-recorder.js';
-import { runViewOf } from './run-state.js';
-import { StoredOutput } from './stored-output.js';
+import { currentPartsOf, runViewOf } from './run-state.js';
+import { type Piece, StoredOutput } from './stored-output.js';
 
 export const RunNumber = z.coerce.number().int().min(1).max(2_147_483_647);
 
@@ -42,13 +42,16 @@ export class RunsService {
     return runViewOf(await this.#row(actor, found, number), found);
   }
 
-  /** Standard output and standard error, in the order in which they were written. @param maxBytes of their end */
+  /**
+   * Standard output and standard error, in the order in which they were written.
+   * @param options `maxBytes` counts from their end, and `all` includes what is superseded
+   */
   async output(
     actor: Actor,
     drvm: string,
     number: number,
-    maxBytes = Number.POSITIVE_INFINITY,
-  ): Promise<{ name: string; pieces: AsyncIterable<Uint8Array> | Uint8Array[] }> {
+    { maxBytes = Number.POSITIVE_INFINITY, all = false } = {},
+  ): Promise<{ name: string; pieces: AsyncIterable<Uint8Array> }> {
     const found = await this.#find(actor, drvm);
     // To get this far with a private DRVM, an auditor has a share.
     if (actor.role === 'auditor' && !found.isPrivate) {
@@ -61,13 +64,16 @@ export class RunsService {
     const name = `${found.name}-run-${number}.txt`;
     if (Math.min(Number(run.storedBytes), maxBytes) > run.keptBytes) {
       const pieces = await this.stored.open(found, run, Math.max(0, Number(run.outputBytes) - maxBytes));
-      if (pieces) return { name, pieces };
+      if (pieces) return { name, pieces: bytesOf(run, pieces, all) };
       await runRepository.forgetStored(this.database.unrestricted, { drvmId: found.id, number });
     }
     const output = await this.database.as(actor, (tx) =>
       tx.runOutput.findUnique({ where: { drvmId_number: { drvmId: found.id, number } } }),
     );
-    return { name, pieces: output ? [output.bytes] : [] };
+    const tail = output
+      ? [{ offset: Number(run.outputBytes) - output.bytes.length, bytes: output.bytes }]
+      : [];
+    return { name, pieces: bytesOf(run, tail, all) };
   }
 
   /** Frees the room that the output takes within the disk limit. The run stays in the history. */
@@ -121,5 +127,17 @@ export class RunsService {
   #find(actor: Actor, reference: string, needed: 'view' | 'use' = 'view'): Promise<DrvmRow> {
     requirePermission(actor, 'process:read');
     return findAccessibleDrvm(this.database, actor, reference, needed);
+  }
+}
+
+async function* bytesOf(
+  run: Run,
+  pieces: AsyncIterable<Piece> | Piece[],
+  all: boolean,
+): AsyncGenerator<Uint8Array> {
+  for await (const { offset, bytes } of pieces) {
+    const whole = { start: offset, end: offset + bytes.length };
+    for (const { start, end } of all ? [whole] : currentPartsOf(run, whole))
+      yield bytes.subarray(start - offset, end - offset);
   }
 }

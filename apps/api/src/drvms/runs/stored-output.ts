@@ -8,7 +8,7 @@ import { PoolFiles } from '../pool/pool-files.js';
 
 const READ = 'process.readOutput';
 
-interface Piece {
+export interface Piece {
   offset: number;
   bytes: Uint8Array;
 }
@@ -22,7 +22,7 @@ export class StoredOutput {
   ) {}
 
   /** The first piece is read at once, so that a failure comes before the response. @returns null if the pool has none */
-  async open(drvm: DrvmRow, run: Run, offset: number): Promise<AsyncIterable<Uint8Array> | null> {
+  async open(drvm: DrvmRow, run: Run, offset: number): Promise<AsyncIterable<Piece> | null> {
     const first = await this.#read(drvm, run.pid, offset).catch((error: unknown) => {
       if (isUnknownProcess(error)) return null;
       throw error;
@@ -42,10 +42,10 @@ export class StoredOutput {
     await this.links.callContainer(primarySliceOf(drvm).node, drvm.id, 'process.deleteOutput', { pid });
   }
 
-  async *#piecesFrom(first: Piece, drvm: DrvmRow, { pid, outputBytes }: Run): AsyncGenerator<Uint8Array> {
+  async *#piecesFrom(first: Piece, drvm: DrvmRow, { pid, outputBytes }: Run): AsyncGenerator<Piece> {
     const end = Number(outputBytes);
     for (let piece = first; piece.bytes.length > 0;) {
-      yield piece.bytes.subarray(0, Math.max(0, end - piece.offset));
+      yield { ...piece, bytes: piece.bytes.subarray(0, Math.max(0, end - piece.offset)) };
       const next = piece.offset + piece.bytes.length;
       if (next >= end) return;
       piece = await this.#read(drvm, pid, next);

@@ -265,7 +265,7 @@ export class Checkpoints {
         });
         if (!isCompared) {
           if (last.output) task.supersedeOutput(last.output);
-          else task.notice(UNCOMPARED_NOTICE);
+          else if (last.outputBase === undefined) task.notice(UNCOMPARED_NOTICE);
           await deps.table.save(task);
         }
         await restoration.release({

@@ -53,6 +53,7 @@ export const joinHandlers = (
       log.end = Math.max(log.end, next);
       return log.end - next;
     }
+    if (record.outputBase === undefined) task.markResumedOutput(offset);
     const received = Math.max(offset, task.receivedBefore ?? 0);
     if (record.outputBase !== log.end - received) {
       record.outputBase = log.end - received;

@@ -57,8 +57,10 @@ export const processMethods = (
     return deps.tasks.diagnosed(task, { isUrgent: true });
   },
   async 'process.output'(params, context) {
-    const { record, log } = deps.table.known(params.pid);
-    const result = await deps.streams.output(params, context);
+    const task = deps.table.known(params.pid);
+    const { record, log } = task;
+    const sent = await deps.streams.output(params, context);
+    const result = { ...sent, ...(record.superseded && { superseded: task.supersededRanges }) };
     if (!record.keepsOutput) return result;
     return { ...result, storedBytes: Math.max(0, log.keptBytes - (log.end - result.nextOffset)) };
   },

@@ -77,7 +77,7 @@ export class Recovery {
     const lost = record.lost!;
     Object.assign(record, { lost: undefined, hasMemoryKills: undefined });
     task.startAgainOn(node);
-    if (record.checkpoints) task.supersedeOutput({ stdout: 0, stderr: 0 });
+    task.supersedeOutput({ stdout: 0, stderr: 0 });
     const { session } = task;
     try {
       await launcher.launch(task, record.restart!);

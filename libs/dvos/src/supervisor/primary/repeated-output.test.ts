@@ -121,6 +121,43 @@ test('an attached client that has received superseded text gets an error in plac
   expect(await read(false)).toMatchObject({ lost: 0, exit: { exitCode: 0 } });
 });
 
+test('a restart supersedes all, and an attached client has a mix only if the lost run has printed to stdout', async () => {
+  await task.log.flush();
+  task = new Task({ pid: 2, ppid: 0 }, new OutputLog({ path, guard: (work) => work() }, 2), handlersOf);
+  function restart() {
+    task.renewSession();
+    task.supersedeOutput({ stdout: 0, stderr: 0 });
+    connect(0);
+  }
+  connect(0);
+  print('working\n', 2);
+  restart();
+  print('1\n');
+  expect(await task.hasSupersededStdout()).toBe(false);
+  restart();
+  print('1\n2\n');
+  expect(await task.hasSupersededStdout()).toBe(true);
+  expect(await logged()).toEqual(['1\n2\n', expect.stringMatching(/^working\ndrvs: .*\n1\ndrvs: .*\n$/)]);
+  expect(task.supersededRanges).toHaveLength(1);
+});
+
+test('a checkpoint of release 0.5.0 gives the output of one run, also after a hold and a second loss', async () => {
+  task.record.checkpoints.last = {};
+  task = new Task(task.record, task.log, handlersOf);
+  task.renewSession();
+  task.notice('held');
+  expect(await task.expectRepeat(undefined)).toBe(false);
+  connect(2);
+  print('1\n2\n');
+  expect(await logged()).toEqual([
+    '0\n1\n2\n',
+    expect.stringMatching(/^1\n2\n3warning\n3\ndrvs: held\ndrvs: the task repeats.*\n$/),
+  ]);
+  await resume(2);
+  print('1\n2\n33\n');
+  expect((await logged())[0]).toBe('0\n1\n2\n33\n');
+});
+
 test('a handover during the repeat supersedes the text that has not been repeated yet', async () => {
   await resume(4);
   print('2\n');

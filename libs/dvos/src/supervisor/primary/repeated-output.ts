@@ -100,12 +100,12 @@ export class RepeatedOutput {
   }
 }
 
-/** For a checkpoint of release 0.5.0, which has no mark. */
+/** For a checkpoint that release 0.5.0 had already begun to resume, which left nothing to derive a mark from. */
 export const UNCOMPARED_NOTICE =
   'the task has resumed from a checkpoint, and the output that follows may repeat what its lost run printed';
 
 export const SUPERSEDED_NOTICE =
-  'the task repeats the work of a lost run, whose standard output for that work is now part of standard error';
+  'the task repeats the work of a lost run, whose standard output for that work is now part of standard error in `drvs logs`';
 
 export const differenceNotice = (stream: StreamName, bytes: number): string =>
   `the last ${bytes} bytes of ${stream} are from a lost run, and the resumed task has not printed the same again${stream === 'stdout' ? '; they are now part of standard error' : ''}`;

@@ -28,7 +28,7 @@ export class TaskStreams extends AttachedStreams {
       hasEnded: () => record.ending !== undefined,
       exit: async () => {
         const status = await this.deps.tasks.diagnosed(task, { isUrgent: attached === true });
-        if (attached && status.exitCode === 0 && task.hasSupersededStdout) throw mixedOutput(pid);
+        if (attached && status.exitCode === 0 && (await task.hasSupersededStdout())) throw mixedOutput(pid);
         return status;
       },
       read: (offset) => {

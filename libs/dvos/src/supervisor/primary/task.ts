@@ -1,6 +1,7 @@
 /** A task as the primary knows it: its stored record, the session with its init, and its streams. */
 import {
   type Attach,
+  type OffsetRange,
   OUTPUT_WINDOW_BYTES,
   type ProcessRow,
   reviveMessage,
@@ -12,7 +13,7 @@ import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
 import { type EndReason } from '../../processes/ending.js';
 import type { OutputLog } from '../../processes/output-log.js';
-import type { OutputPiece, StreamName } from '../../processes/segments.js';
+import { endOf, type OutputPiece, type StreamName } from '../../processes/segments.js';
 import type { Command } from '../init/command.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
 import type { OutputMark, OutputRange, TaskRecord } from '../state/task-record.js';
@@ -162,6 +163,8 @@ export class Task {
       this.session.outputStored(log.storedEnd);
       this.pace();
     };
+    const last = record.checkpoints?.last;
+    if (last && !last.output) last.outputBase ??= record.outputBase;
     // The comparison does not pass to the next primary. After a crash, the task resumes again (adoption.ts).
     if (live?.unrepeated && record.checkpoints?.isRepeating) {
       this.#setRepeat(undefined);
@@ -284,7 +287,16 @@ export class Task {
     return repeat !== undefined || this.log.end === 0;
   }
 
-  /** For a task with periodic checkpoints that will print its text from these offsets on again, without a comparison. */
+  /** For an init that has resumed from a checkpoint without a mark, and sends its output from its own `offset` on. */
+  markResumedOutput(offset: number): void {
+    const last = this.record.checkpoints?.last;
+    if (last?.outputBase === undefined || last.output) return;
+    const start = last.outputBase + offset;
+    last.output = { stdout: start, stderr: start, received: offset, notices: [] };
+    this.supersedeOutput(last.output);
+  }
+
+  /** For a task that will print its text from these offsets on again, without a comparison. */
   supersedeOutput(starts: Readonly<Record<StreamName, number>>): void {
     const streams = STREAMS.filter((stream) => starts[stream] < this.log.end);
     for (const stream of streams) this.#supersede(stream, starts[stream]);
@@ -292,16 +304,35 @@ export class Task {
   }
 
   get #superseded(): OutputRange[] {
-    return this.record.checkpoints?.superseded ?? [];
+    return this.record.superseded ?? [];
   }
 
   #supersede(stream: StreamName, start: number): void {
-    this.record.checkpoints!.superseded = [...this.#superseded, { stream, start, end: this.log.end }];
+    const others = this.#superseded.filter((range) => range.stream !== stream || range.start < start);
+    this.record.superseded = [...others, { stream, start, end: this.log.end }];
   }
 
-  /** A client that was attached meanwhile has received that text as standard output. */
-  get hasSupersededStdout(): boolean {
-    return this.#superseded.some(({ stream }) => stream === 'stdout');
+  /** The parts of its log whose standard output is superseded. */
+  get supersededRanges(): OffsetRange[] {
+    return this.#superseded
+      .filter(({ stream }) => stream === 'stdout')
+      .map(({ start, end }) => ({ start, end }));
+  }
+
+  /** A client that was attached meanwhile has received that text as standard output. Text that is no longer kept counts as such. */
+  async hasSupersededStdout(): Promise<boolean> {
+    for (const { start, end } of this.supersededRanges) {
+      for (let next = start; next < end;) {
+        const pieces = await this.log.read(next);
+        if (
+          pieces[0]?.offset !== next ||
+          pieces.some(({ stream, offset }) => stream === 'stdout' && offset < end)
+        )
+          return true;
+        next = endOf(pieces.at(-1)!);
+      }
+    }
+    return false;
   }
 
   async readOutput(offset: number): Promise<OutputPiece[]> {

@@ -78,7 +78,15 @@ export const TaskRecord = z.object({
   checkpoints: z
     .object({
       everySeconds: z.int(),
-      last: z.object({ id: z.uuid(), at: z.number(), output: OutputMark.optional() }).optional(),
+      /** One of release 0.5.0 has no `output`. That follows from the `outputBase` of the run that it has saved. */
+      last: z
+        .object({
+          id: z.uuid(),
+          at: z.number(),
+          output: OutputMark.optional(),
+          outputBase: z.number().optional(),
+        })
+        .optional(),
       /** The attempts since `last`, and why the latest failed. */
       failures: z
         .object({ count: z.int(), reason: z.string(), reasonText: LocalizableView.optional() })
@@ -90,10 +98,10 @@ export const TaskRecord = z.object({
       isReleased: z.boolean().optional(),
       /** It has resumed, and its output is being compared with the lost run's. A stored `outputBase` may be outdated meanwhile. */
       isRepeating: z.boolean().optional(),
-      /** What lost runs have printed, and the next run has not printed again. It is read as standard error. */
-      superseded: z.array(OutputRange).optional(),
     })
     .optional(),
+  /** What lost runs have printed, and a later run has replaced. It is read as standard error. */
+  superseded: z.array(OutputRange).optional(),
   /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */
   suspended: z
     .object({
