@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { freeze, thaw } from '../../libs/dvos/src/linux/host/task-freezer.js';
 import { isLab, labDescribe, labTest, labTestWith, scaled } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
@@ -81,12 +82,13 @@ describeAsRoot('the identity of a linux task', () => {
       startWaiting("flock lock sh -c ': >ready; until [ -e go ]; do sleep 0.1; done'");
 
     /** Runs each command in a folder of its own, and stops their task in every way that there is. */
-    async function outputAfterPauses(commands: string[]) {
+    async function outputAfterPauses(commands: string[], prepare = () => {}) {
       const runs = commands.map(
         (command, at) => `mkdir ${at}; ln -s ../go ${at}; (cd ${at}; ${command}) &
         until [ -e ${at}/ready ]; do kill -0 $!; sleep 0.1; done`,
       );
       const task = await startWaiting(`${runs.join('\n')}; : >ready; wait`);
+      prepare();
       const locker = await startLocker();
       await move(locker.pid);
       await finish(locker);
@@ -107,8 +109,37 @@ describeAsRoot('the identity of a linux task', () => {
       const commands = [
         ...compilers.map((compiler) => `${compiler} -pthread ../../static-calls.c; ./a.out`),
         ...['cc -static', 'cc'].map((compiler) => `${compiler} -pthread ../../partial-calls.c; ./a.out`),
+        'cc -static ../../late-library.c 2>/dev/null; ./a.out',
       ];
       expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
+    });
+
+    const hostPidOf = (command) => execFileSync('pgrep', ['-nfx', command], { encoding: 'utf8' }).trim();
+
+    test('finishes the transfers of a task whose library has no entries, as that of release 0.5.0', async () => {
+      const commands = [
+        'cc -static -pthread ../../partial-calls.c; DRVS_ALLOW_CPU_TIME_RESET=1 ./a.out earlier',
+        'cc -pthread ../../partial-calls.c; ./a.out',
+      ];
+      function removeEntries() {
+        const library = `/proc/${hostPidOf('./a.out earlier')}/root/dev/.drvs/identity.so`;
+        const at = readFileSync(library).indexOf('DRVS entries 1');
+        execFileSync('dd', [`of=${library}`, 'bs=1', `seek=${at}`, 'conv=notrunc', 'status=none'], {
+          input: '-',
+        });
+      }
+      expect(await outputAfterPauses(commands, removeEntries)).toBe('same\nsame\n');
+    });
+
+    test('finishes a call that the check has missed, in a static program without a free descriptor', async () => {
+      const task = await startWaiting(`${UNUSUAL}; ./a.out no-descriptor`);
+      const groups = readFileSync(`/proc/${hostPidOf('./a.out no-descriptor')}/cgroup`, 'utf8');
+      const folders = [...groups.matchAll(/^\d+:(freezer|):(.*)$/gm)].map(([, controller, path]) =>
+        join('/sys/fs/cgroup', controller, path),
+      );
+      await freeze(task.pid, folders);
+      await thaw(folders);
+      expect(await finish(task)).toBe('same\n');
     });
 
     labTest('fills the buffers of long reads of random bytes', async () => {
@@ -133,7 +164,7 @@ describeAsRoot('the identity of a linux task', () => {
 
     labTest('gives a static process none of the time of an earlier one with its pid', async () => {
       const task = await startMoved('reused-pid', 'reaped');
-      const hostPid = execFileSync('pgrep', ['-nfx', './a.out reused-pid'], { encoding: 'utf8' }).trim();
+      const hostPid = hostPidOf('./a.out reused-pid');
       const last = Number(readFileSync(inHome(task.folder, 'pid'), 'utf8')) - 1;
       execFileSync('nsenter', [
         '-t',
@@ -163,6 +194,18 @@ describeAsRoot('the identity of a linux task', () => {
       const task = await startWaiting(script('DRVS_ALLOW_CPU_TIME_RESET=1'));
       await move(task.pid);
       expect(await finish(task)).toBe('reset\n');
+    });
+
+    test.each([
+      ['a program in C', 'cc -static -DFROM_PARTS ../proc-time.c; ./a.out stat'],
+      [
+        'BusyBox’s top',
+        'busybox top -bd1 >top & until [ -s top ]; do sleep 0.1; done; : >ready; until [ -e go ]; do sleep 0.1; done; kill $!; echo same',
+      ],
+    ])('keeps a static program that builds that path from parts in place: %s', async (_, script) => {
+      const task = await startWaiting(script);
+      await expect(move(task.pid)).rejects.toThrow('can read that from /proc');
+      expect(await finish(task)).toBe('same\n');
     });
 
     labTest('keeps a static program with such a file of /proc open in place', () =>

@@ -18,14 +18,16 @@ const char *clock_patch_gap(pid_t process) { return (void)process, NULL; }
 #include <sys/user.h>
 #include <unistd.h>
 
-enum { MOVE_TO_EAX = 0xb8, MOVE_CONSTANT = 0xc7, THREAD_PREFIX = 0x64, JUMP = 0xe9, JUMP_BYTES = 5, STUB_BYTES = 64, CHUNK_BYTES = 1 << 18 };
+enum { MOVE_CONSTANT = 0xc7, THREAD_PREFIX = 0x64, JUMP = 0xe9, JUMP_BYTES = 5, STUB_BYTES = 64, CHUNK_BYTES = 1 << 18 };
 /* How far before `syscall` the load of a constant number, and the start of the C library's `syscall`, may lie. */
 enum { MAX_LEAD_BYTES = 24, MAX_SHUFFLE_BYTES = 128 };
-/* From the start of /proc/self/task/%d/stat to its last part. */
-enum { MAX_PATH_LEAD_BYTES = 16 };
+/* Such as /proc/self/task/%ld/schedstat. Less than the overlap of two chunks. */
+enum { MAX_PATH_BYTES = 64 };
 enum { PUSH_CONSTANT = 0x6a, CALL = 0xe8 };
 /* The ways in which a patched process can still read the kernel's own counters. */
 enum { CODE_GAP = 1, PROC_GAP = 2, WAIT4_GAP = 4 };
+/* Its paths are those of all its applets. */
+enum { IS_BUSYBOX = 8 };
 /* In place of a lead's length. */
 enum { UNPATCHABLE = -1 };
 /* A jump reaches 2 GiB. */
@@ -35,14 +37,6 @@ static const int64_t REACH = INT32_MAX - 2 * PAGE_BYTES;
 static const uint8_t GO_LEAD[] = {0x49, 0x89, 0xf2, 0x48, 0x89, 0xfa, 0x48, 0x89, 0xce, 0x48, 0x89, 0xdf};
 /* The C library's `syscall` shifts its arguments: rdi to rax, r8 to r10, and r9 to r8. */
 static const uint8_t SHUFFLE[][3] = {{0x48, 0x89, 0xf8}, {0x4d, 0x89, 0xc2}, {0x4d, 0x89, 0xc8}};
-
-typedef struct __attribute__((packed)) {
-  uint8_t move_to_rcx[2];
-  uint64_t return_address;
-  uint8_t move_to_r11[2];
-  uint64_t entry;
-  uint8_t jump_to_r11[3];
-} StubEnd;
 
 /* The process that is being patched, and its latest patch. */
 static AddressSpace space;
@@ -71,7 +65,8 @@ static bool loads_clock_call(const uint8_t *code) {
   memcpy(&number, code + 1, sizeof number);
   /* With this prefix, the same bytes load r8. */
   if (code[0] != MOVE_TO_EAX || code[-1] == 0x41 || code[-1] == 0x49) return false;
-  return number == SYS_clock_gettime || number == SYS_getrusage || number == SYS_times || number == SYS_wait4;
+  /* The library patches the code that the program maps later (../identity/late-code.c). */
+  return is_clock_number(number) || (number == SYS_mmap && memcmp(code + JUMP_BYTES, "\x0f\x05", SYSCALL_BYTES) == 0);
 }
 
 /* Follows the instructions from `next` on. A call, a jump or a return leads elsewhere, and so does an earlier patch. */
@@ -145,11 +140,11 @@ static void move_to_stub(pid_t thread) {
 
 static void patch(uint64_t start, const uint8_t *code, size_t bytes) {
   if (!entry) {
-    if (!(entry = library_entry(&space, CLOCK_ENTRY))) return;
+    if (!(entry = library_entry(&space, LIBRARY_CODE, CLOCK_ENTRY))) return;
     refresh_space();
   }
   uint8_t stub[STUB_BYTES] = {0}, jump[JUMP_BYTES] = {JUMP};
-  StubEnd end = {{0x48, 0xb9}, start + bytes + SYSCALL_BYTES, {0x49, 0xbb}, entry, {0x41, 0xff, 0xe3}};
+  StubEnd end = STUB_END(start + bytes + SYSCALL_BYTES, entry);
   memcpy(mempcpy(stub, code, bytes), &end, sizeof end);
   lead.start = start, lead.bytes = bytes;
   if (!(lead.stub = slot_for(stub)) || pwrite(memory, stub, sizeof stub, lead.stub) != sizeof stub) return;
@@ -168,18 +163,32 @@ static bool has_cancellable_wait4(const uint8_t *code, size_t bytes) {
   return false;
 }
 
-/* Whether the text has the path of a process's `stat` or `schedstat`, as in /proc/self/stat or /proc/%d/stat. Go's strings have no end mark. */
-static bool names_stat_file(const uint8_t *text, size_t bytes) {
-  static const char *const NAMES[] = {"self/stat", "/%d/stat", "/%ld/stat", "self/schedstat", "/%d/schedstat", "/%ld/schedstat"};
-  for (size_t at = 0; at < sizeof NAMES / sizeof *NAMES; at++) {
-    size_t length = strlen(NAMES[at]);
-    for (const uint8_t *found = text; (found = memmem(found, text + bytes - found, NAMES[at], length)); found++) {
-      const uint8_t *rest = found + length;
-      bool is_other_file = rest + 2 > text + bytes || *rest == 'm' || memcmp(rest, "us", 2) == 0;
-      if (!is_other_file && memmem(found - MAX_PATH_LEAD_BYTES, MAX_PATH_LEAD_BYTES + 1, "/proc/", 6)) return true;
-    }
+static bool begins_with(const uint8_t *text, const char *start) { return strncmp((const char *)text, start, strlen(start)) == 0; }
+
+/* The length of what may stand for a process or its thread in a path: self, task, or a format such as %ld. */
+static size_t process_part_length(const uint8_t *text) {
+  if (begins_with(text, "self") || begins_with(text, "task")) return strlen("self");
+  if (begins_with(text, "thread-self")) return strlen("thread-self");
+  if (*text != '%') return 0;
+  size_t length = 1 + strspn((const char *)text + 1, "lz");
+  return text[length] && strchr("dius", text[length]) ? length + 1 : 0;
+}
+
+/*
+ * Looks for the path of a process's `stat` or `schedstat`, as in /proc/%d/stat, and for a path that the program completes later, as
+ * /proc/ or /proc/%d/%s. Go's and Rust's strings have no end mark. The text has one.
+ */
+static unsigned path_gaps(const uint8_t *text, size_t bytes) {
+  unsigned gaps = memmem(text, bytes, "BusyBox v", strlen("BusyBox v")) ? IS_BUSYBOX : 0;
+  for (const uint8_t *found = text; (found = memmem(found, text + bytes - found, "/proc/", strlen("/proc/"))); found++) {
+    const uint8_t *start = found + strlen("/proc/"), *rest = start;
+    for (size_t length; (length = process_part_length(rest) ?: *rest == '/');) rest += length;
+    /* The next chunk has all of it. */
+    if (bytes == CHUNK_BYTES && found + MAX_PATH_BYTES > text + bytes) break;
+    bool is_stat = begins_with(rest, "schedstat") || (begins_with(rest, "stat") && !begins_with(rest, "statm") && !begins_with(rest, "status"));
+    if (!*rest || (is_stat && rest > start)) gaps |= PROC_GAP;
   }
-  return false;
+  return gaps;
 }
 
 /* Patches the region's calls, or with `is_trial` only looks at them. Returns the gaps that the patches leave. */
@@ -192,7 +201,8 @@ static unsigned patch_region(Region region, bool is_c_wrapped, bool is_trial) {
   for (uint64_t start = region.start, seen = 0; start + seen < region.end; seen = MAX_SHUFFLE_BYTES, start += CHUNK_BYTES - seen - 1) {
     ssize_t bytes = pread(memory, code, region.end - start < CHUNK_BYTES ? region.end - start : CHUNK_BYTES, start);
     if (bytes <= (ssize_t)seen) break;
-    if (is_trial && names_stat_file(code, bytes)) gaps |= PROC_GAP;
+    code[bytes] = 0;
+    if (is_trial) gaps |= path_gaps(code, bytes);
     if (region.kind == CONSTANTS) continue;
     if (is_trial && !is_c_wrapped && has_cancellable_wait4(code, bytes)) gaps |= WAIT4_GAP;
     for (const uint8_t *call = code + seen; (call = memmem(call, code + bytes - call, "\x0f\x05", SYSCALL_BYTES)); call++) {
@@ -248,6 +258,8 @@ void patch_clock_calls(pid_t process) { patch_process(process, false); }
 
 const char *clock_patch_gap(pid_t process) {
   unsigned gaps = patch_process(process, true);
-  return gaps & CODE_GAP ? "code" : gaps & PROC_GAP ? "proc" : gaps & WAIT4_GAP && has_children(process) ? "wait4" : NULL;
+  if (gaps & CODE_GAP) return "code";
+  if (gaps & WAIT4_GAP && has_children(process)) return "wait4";
+  return gaps & IS_BUSYBOX ? "busybox" : gaps & PROC_GAP ? "proc" : NULL;
 }
 #endif

@@ -124,7 +124,7 @@ static void keep_capabilities(uint32_t set) {
 }
 
 /* The host's root opens these through the container's root, so no bind may hide one, as it could by a link in the image. */
-static const char *const GUARDED[] = {"/dev", IDENTITY_FOLDER, IDENTITY_LIBRARY, GLIBC_CONTAINER_LIBRARY, MUSL_CONTAINER_LIBRARY, "/proc"};
+static const char *const GUARDED[] = {"/dev", IDENTITY_FOLDER, IDENTITY_LIBRARY, GLIBC_CONTAINER_LIBRARY, MUSL_CONTAINER_LIBRARY, TRANSFERS_LIBRARY, "/proc"};
 enum { GUARDED_COUNT = sizeof GUARDED / sizeof *GUARDED };
 
 /* As in Apptainer, a missing destination in a bound folder is created there, and stays. */

@@ -31,10 +31,10 @@ void copy_table(const char *from, const char *to) {
 
 static pid_t mapped_process;
 
-Table *map_table(pid_t process) {
+Table *map_table(pid_t process, const char *name) {
   char path[64];
   mapped_process = process;
-  snprintf(path, sizeof path, "/proc/%d/root" IDENTITY_LIBRARY, process);
+  snprintf(path, sizeof path, "/proc/%d/root%s", process, name);
   int library = open(path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
   if (library < 0) return NULL;
   off_t offset = table_offset(library), lead = offset % getpagesize();

@@ -20,7 +20,7 @@ static bool is_restoring, is_done;
 
 /* A node of release 0.4.0 writes no images, even for a task that has the library. */
 static void run_parts(void) {
-  Table *table = map_table(processes[0].host_pid);
+  Table *table = map_table(processes[0].host_pid, IDENTITY_LIBRARY);
   bool has_used_table = false;
   is_done = true;
   for (size_t at = 0; is_done && at < sizeof PARTS / sizeof *PARTS; at++) {

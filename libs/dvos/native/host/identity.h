@@ -13,7 +13,7 @@
 /* identity-table.c */
 
 /* Maps the table of the task that has this process or thread. NULL if the task has no library. */
-Table *map_table(pid_t process);
+Table *map_table(pid_t process, const char *library);
 /* Also gives the changes to the task's containers. */
 void unmap_table(Table *table);
 /* From one library to another, if both exist. */

@@ -21,6 +21,7 @@ static const uint64_t GO_SIGNALS = 0xfffffffc04400000;
 static unsigned kind_of(const char *access, uint64_t offset, const char *name) {
   bool is_code = strcmp(access, "r-xp") == 0;
   if (strstr(name, IDENTITY_FOLDER "/identity") == name) return !is_code ? LIBRARY_DATA : offset == STUB_OFFSET ? STUB_PAGE : LIBRARY_CODE;
+  if (strcmp(name, TRANSFERS_LIBRARY) == 0) return ADDED_CODE;
   if (strcmp(name, "[stack]") == 0 || strcmp(name, "[heap]") == 0) return GROWING_REGION;
   if (strcmp(name, "[vdso]") == 0) return VDSO_CODE;
   return is_code ? PROGRAM_CODE : access[0] == 'r' && access[2] == 'x' ? CHANGING_CODE : OTHER_REGION;
@@ -61,8 +62,8 @@ bool bypasses_wrappers(const AddressSpace *space) {
 }
 
 /* Returns the address, or 0. */
-static uint64_t map_library(pid_t thread, uint64_t address, size_t bytes, off_t offset) {
-  long fd = remote_call(thread, SYS_openat, AT_FDCWD, DATA_ADDRESS, O_RDONLY | O_CLOEXEC, IDENTITY_LIBRARY, sizeof IDENTITY_LIBRARY);
+static uint64_t map_library(pid_t thread, const char *name, uint64_t address, size_t bytes, off_t offset) {
+  long fd = remote_call(thread, SYS_openat, AT_FDCWD, DATA_ADDRESS, O_RDONLY | O_CLOEXEC, name, strlen(name) + 1);
   if (fd < 0) return 0;
   const long arguments[] = {address, bytes, PROT_READ | PROT_EXEC, MAP_PRIVATE | (address ? FIXED_IF_FREE : 0), fd, offset};
   long mapped = remote_call_with(thread, SYS_mmap, arguments, NULL, 0);
@@ -70,23 +71,24 @@ static uint64_t map_library(pid_t thread, uint64_t address, size_t bytes, off_t 
   return mapped < 0 ? 0 : mapped;
 }
 
-uint64_t library_entry(const AddressSpace *space, int entry) {
+uint64_t library_entry(const AddressSpace *space, unsigned kind, int entry) {
+  const char *name = kind == ADDED_CODE ? TRANSFERS_LIBRARY : IDENTITY_LIBRARY;
   char path[64], magic[sizeof ENTRIES_MAGIC];
   Elf64_Ehdr header;
   Elf64_Phdr code;
   /* A process in a container may have loaded another build than the task's, whose entries lie elsewhere. */
-  const Region *mapped = find_region(space, LIBRARY_CODE);
+  const Region *mapped = find_region(space, kind);
   uint64_t base = mapped ? mapped->start : 0;
-  snprintf(path, sizeof path, "/proc/%d/%s", space->thread, mapped ? "mem" : "root" IDENTITY_LIBRARY);
+  snprintf(path, sizeof path, "/proc/%d/%s%s", space->thread, mapped ? "mem" : "root", mapped ? "" : name);
   int library = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   if (library < 0) return 0;
   bool has_entries = pread(library, &header, sizeof header, base) == sizeof header && pread(library, &code, sizeof code, base + header.e_phoff) == sizeof code &&
                      pread(library, magic, sizeof magic, base + header.e_entry) == sizeof magic && memcmp(magic, ENTRIES_MAGIC, sizeof magic) == 0;
   close(library);
   if (!has_entries) return 0;
-  if (!mapped) base = map_library(space->thread, 0, code.p_filesz, 0);
+  if (!mapped) base = map_library(space->thread, name, 0, code.p_filesz, 0);
   return base ? base + header.e_entry + entry : 0;
 }
 
-bool map_stub_page(pid_t thread, uint64_t address) { return map_library(thread, address, PAGE_BYTES, STUB_OFFSET) == address; }
+bool map_stub_page(pid_t thread, uint64_t address) { return map_library(thread, IDENTITY_LIBRARY, address, PAGE_BYTES, STUB_OFFSET) == address; }
 #endif

@@ -27,6 +27,8 @@ typedef struct {
     CHANGING_CODE,
     VDSO_CODE,
     LIBRARY_CODE,
+    /* Of TRANSFERS_LIBRARY. */
+    ADDED_CODE,
     /* Only the loader maps this part. */
     LIBRARY_DATA,
     /* A page from `map_stub_page`. */
@@ -48,8 +50,8 @@ AddressSpace read_address_space(pid_t thread);
 const Region *find_region(const AddressSpace *space, unsigned kind);
 /* Whether the program's own system calls miss the library's wrappers. */
 bool bypasses_wrappers(const AddressSpace *space);
-/* The address of an entry, after mapping the library if necessary. 0 if that fails, or if the task's library has no entries. */
-uint64_t library_entry(const AddressSpace *space, int entry);
+/* The address of an entry in LIBRARY_CODE or ADDED_CODE, which is mapped if necessary. 0 if that fails, or if it has no entries. */
+uint64_t library_entry(const AddressSpace *space, unsigned kind, int entry);
 /* Maps an executable page, which only a tracer can write, at a free address. Its contents are arbitrary. */
 bool map_stub_page(pid_t thread, uint64_t address);
 
@@ -58,7 +60,7 @@ bool map_stub_page(pid_t thread, uint64_t address);
 /* Makes a restored process that bypasses the wrappers read its CPU time through the library. All its threads are stopped. */
 void patch_clock_calls(pid_t process);
 /*
- * How the process could see its CPU time go back in spite of `patch_clock_calls`: "code", "proc" or "wait4" (identity-risks.ts).
+ * How the process could see its CPU time go back in spite of `patch_clock_calls`: "code", "proc", "wait4" or, by its applet, "busybox" (identity-risks.ts).
  * NULL if it finds no such way. It changes nothing.
  */
 const char *clock_patch_gap(pid_t process);

@@ -15,6 +15,7 @@ void wait_finish_transfer(pid_t thread) { (void)thread; }
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -28,7 +29,7 @@ typedef struct user_regs_struct Registers;
 enum { ERESTARTSYS = 512, ERESTARTNOHAND = 514, ERESTART_RESTARTBLOCK = 516 };
 /* Older headers lack these. */
 enum { SYS_PIDFD_OPEN = 434, SYS_PIDFD_GETFD = 438, SYS_EPOLL_PWAIT2 = 441 };
-enum { SYSCALL_INSTRUCTION = 0x050f, UNKNOWN = -1, NEVER = -1 };
+enum { UNKNOWN = -1, NEVER = -1 };
 /* Major device numbers. Minor 0 of the second is /dev/tty. */
 enum { MEMORY_DEVICES = 1, TERMINAL_ALIASES = 5, PSEUDO_TERMINALS = 136 };
 
@@ -182,7 +183,7 @@ static bool may_be_cut_short(pid_t thread, int call, const Registers *r) {
     case SYS_preadv2: return is_plain_vector_call(r) && may_read_more(thread, r);
     case SYS_recvfrom: return r->rax < r->rdx && (r->r10 & MSG_WAITALL || may_read_more(thread, r));
     case SYS_recvmsg: return r->rdx & MSG_WAITALL || may_read_more(thread, r);
-    case SYS_getrandom: return r->rax < r->rsi;
+    case SYS_getrandom: case SYS_io_getevents: case SYS_io_pgetevents: return r->rax < r->rsi;
     case SYS_sendfile: return r->rax < r->r10 && !is_pipe(thread, r->rdi);
     case SYS_splice: case SYS_copy_file_range: return r->rax < r->r8 && !is_pipe(thread, r->rdx);
     default: return false;
@@ -198,16 +199,22 @@ static bool has_transfer_tag(const Registers *r) { return (r->r11 & ~CALL_MASK) 
 
 typedef enum { STOPPED, RELEASED, REDIRECTED } TransferStep;
 
-/* The task's library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
-static void note_short_transfer(pid_t thread, TransferStep step) {
-  Table *table = map_table(thread);
+/* @param is_overruled another library finishes the call, and this one's wrappers must not */
+static void note_in_table(Table *table, pid_t thread, TransferStep step, bool is_overruled) {
   if (!table) return;
   table->short_transfers += step == STOPPED;
   int32_t id = proc_number(thread, "status", "NSpid: %*d %lld"), *slot = table->signalled + id % SIGNALLED_SLOTS;
-  if (has_handler_to_run(thread)) *slot = id;
+  if (is_overruled || has_handler_to_run(thread)) *slot = id;
   else if (step == REDIRECTED) *slot = -id;
   else if (abs(*slot) == id) *slot = 0;
   unmap_table(table);
+}
+
+/* The task's library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
+static void note_short_transfer(pid_t thread, TransferStep step) {
+  Table *added = map_table(thread, TRANSFERS_LIBRARY);
+  note_in_table(added, thread, step, false);
+  note_in_table(map_table(thread, IDENTITY_LIBRARY), thread, step, added && step == REDIRECTED);
 }
 
 void wait_continue(pid_t thread, bool has_restart_block) {
@@ -256,15 +263,34 @@ void wait_admit_signals(pid_t thread) {
   ptrace(PTRACE_SETREGS, thread, 0, &r);
 }
 
-/* Without entries in the task's library, only its wrappers finish a transfer. */
+/* Returns the former limit. */
+static struct rlimit raise_limit(pid_t thread, int resource, rlim_t more) {
+  struct rlimit former = {RLIM_INFINITY, RLIM_INFINITY};
+  prlimit(thread, resource, NULL, &former);
+  rlim_t raised = former.rlim_cur > RLIM_INFINITY - more ? RLIM_INFINITY : former.rlim_cur + more;
+  prlimit(thread, resource, &(struct rlimit){raised, raised > former.rlim_max ? raised : former.rlim_max}, NULL);
+  return former;
+}
+
+/* The transfer is short already, so the library is mapped even if the process has no free descriptor or address space. */
+static uint64_t transfer_entry(const AddressSpace *space) {
+  enum { SPARE_DESCRIPTORS = 64, LIBRARY_BYTES = 4 << 20 };
+  struct rlimit files = raise_limit(space->thread, RLIMIT_NOFILE, SPARE_DESCRIPTORS), addresses = raise_limit(space->thread, RLIMIT_AS, LIBRARY_BYTES);
+  uint64_t entry = library_entry(space, ADDED_CODE, TRANSFER_ENTRY) ?: library_entry(space, LIBRARY_CODE, TRANSFER_ENTRY);
+  prlimit(space->thread, RLIMIT_NOFILE, &files, NULL);
+  prlimit(space->thread, RLIMIT_AS, &addresses, NULL);
+  return entry;
+}
+
+static bool runs_in(const Region *region, const Registers *r) { return region && r->rip >= region->start && r->rip < region->end; }
+
 void wait_finish_transfer(pid_t thread) {
   Registers r;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || !has_transfer_tag(&r)) return;
   r.r11 &= CALL_MASK;
   AddressSpace space = read_address_space(thread);
-  const Region *library = find_region(&space, LIBRARY_CODE);
-  bool is_finishing = library && r.rip >= library->start && r.rip < library->end;
-  uint64_t entry = is_finishing ? 0 : library_entry(&space, TRANSFER_ENTRY);
+  bool is_finishing = runs_in(find_region(&space, LIBRARY_CODE), &r) || runs_in(find_region(&space, ADDED_CODE), &r);
+  uint64_t entry = is_finishing ? 0 : transfer_entry(&space);
   free(space.regions);
   if (entry && !has_handler_to_run(thread)) r.rip = entry, r.orig_rax = -1;
   if (entry || is_finishing) note_short_transfer(thread, REDIRECTED);

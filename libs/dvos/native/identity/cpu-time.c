@@ -114,6 +114,9 @@ static long corrected_result(int number, const long arguments[6], long result) {
 }
 
 long call_with_earlier_time(int number, const long arguments[6]) {
+#ifdef __x86_64__
+  if (number == SYS_mmap) return map_patched(arguments);
+#endif
   if (number == SYS_wait4) return with_corrected_usage(call_kernel(number, arguments), (struct rusage *)arguments[3]);
   return CORRECTED(call_kernel(number, arguments), result = corrected_result(number, arguments, result));
 }

@@ -4,6 +4,8 @@
 #ifdef __x86_64__
 #include "entries.h"
 
+#include <sys/mman.h>
+
 #define QUOTED(value) #value
 #define TEXT(value) QUOTED(value)
 #define IF_CALL(name) "cmp $" TEXT(SYS_##name) ", %eax; je 3f\n"
@@ -21,8 +23,9 @@ __asm__(".pushsection .text; .globl _start; .hidden _start\n"
         ".org _start + " TEXT(CLOCK_ENTRY) "; jmp 1f\n"
         ".org _start + " TEXT(TRANSFER_ENTRY) "; jmp 2f\n"
         "1:\n" IF_CALL(clock_gettime) IF_CALL(getrusage) IF_CALL(times) IF_CALL(wait4)
+        "test $" TEXT(PROT_EXEC) ", %dl; jz 4f\n" IF_CALL(mmap)
         /* Any other call is made by the program's own instruction. */
-        "sub $2, %rcx; jmp *%rcx\n"
+        "4: sub $2, %rcx; jmp *%rcx\n"
         "3:\n" RETURN_THROUGH(call_with_earlier_time)
         "2:\n" RETURN_THROUGH(finish_transfer)
         ".popsection");

@@ -118,6 +118,10 @@ bool is_gone(const Row *row);
 /* For CLOCK_ENTRY of entries.h. */
 long call_with_earlier_time(int number, const long arguments[6]);
 
+/* late-code.c */
+/* An mmap that leads the clock calls in a file's code to CLOCK_ENTRY. Only for x86-64. */
+long map_patched(const long arguments[6]);
+
 /* transfers.c */
 /* For TRANSFER_ENTRY of entries.h. Returns the call's whole result. */
 long finish_transfer(long done, const long arguments[6], long number);

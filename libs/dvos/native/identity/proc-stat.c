@@ -1,5 +1,5 @@
 /*
- * Start times and CPU time in /proc/PID/stat. A descriptor of that file is replaced by a memfd with the corrected text, which is
+ * Start times and CPU time in /proc/PID/stat and schedstat. A descriptor of such a file is replaced by a memfd with the corrected text, which is
  * renewed whenever the program reads it from its beginning. The memfd's name holds the path.
  */
 #include "library.h"
@@ -84,13 +84,19 @@ static char *append_corrected(char *end, const char *text, const Row *row) {
   return append(end, rest);
 }
 
+/* The first number of schedstat is a thread's CPU time in nanoseconds. */
+static char *append_corrected_schedule(char *end, const char *text, const Row *row) {
+  return row && *text ? append(append_number(end, number_at(text) + row->cpu_ns), after_digits(text)) : append(end, text);
+}
+
 typedef struct {
   char link[MAX_PATH_BYTES];
   const char *path;
-  bool is_copy, is_thread;
+  int id;
+  bool is_copy, is_thread, is_schedule;
 } StatFile;
 
-/* Whether the descriptor is /proc/PID/stat, /proc/PID/task/TID/stat, or a copy of one. */
+/* Whether the descriptor is /proc/PID/stat, /proc/PID/task/TID/stat, the schedstat beside one, or a copy of these. */
 static bool identify(int fd, StatFile *file) {
   char own[MAX_PATH_BYTES];
   append_number(append(own, "/proc/thread-self/fd/"), fd);
@@ -99,8 +105,10 @@ static bool identify(int fd, StatFile *file) {
   file->path = after(file->link, COPY_PREFIX) ?: file->link;
   file->is_copy = file->path != file->link;
   const char *pid = after(file->path, "/proc/"), *tid = pid ? after(after_digits(pid), "/task/") : NULL;
-  const char *end = pid ? after(after_digits(tid ?: pid), "/stat") : NULL;
-  file->is_thread = tid != NULL;
+  const char *name = pid ? after_digits(tid ?: pid) : "", *end = after(name, "/stat") ?: after(name, "/schedstat");
+  file->id = pid ? number_at(tid ?: pid) : 0;
+  file->is_schedule = after(name, "/sched") != NULL;
+  file->is_thread = tid || file->is_schedule;
   bool is_stat = end && (*end == 0 || *end == ' ');
   if (is_stat) file->link[end - file->link] = 0;
   track(fd, is_stat);
@@ -127,9 +135,9 @@ __attribute__((noinline)) static Renewal renew(int fd) {
   do {
     before = generation();
     length = read_stat(file.path, text);
-    row = find_row(&table, number_at(text), file.is_thread);
-    if (row && !describes(text, row)) row = NULL;
-    end = append_corrected(corrected, text, row);
+    row = length > 0 ? find_row(&table, file.id, file.is_thread) : NULL;
+    if (row && (file.is_schedule ? is_reused(row) : !describes(text, row))) row = NULL;
+    end = (file.is_schedule ? append_corrected_schedule : append_corrected)(corrected, text, row);
   } while (before != generation());
   bool has_ended = length == -ENOENT || length == -ESRCH;
   if (row || (file.is_copy && (length > 0 || has_ended))) replace(fd, file.path, corrected, end - corrected);
@@ -141,7 +149,7 @@ static bool is_named_stat(const char *path) {
   while (*path) {
     if (*path++ == '/') name = path;
   }
-  const char *rest = after(name, "stat");
+  const char *rest = after(after(name, "sched") ?: name, "stat");
   return rest && !*rest;
 }
 

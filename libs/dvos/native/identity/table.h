@@ -15,6 +15,8 @@
 /* For the programs of its containers. Their tables are copies of the task's. */
 #define GLIBC_CONTAINER_LIBRARY IDENTITY_FOLDER "/identity-glibc.so"
 #define MUSL_CONTAINER_LIBRARY IDENTITY_FOLDER "/identity-musl.so"
+/* Only in a task whose own library has no entries (entries.h). It finishes transfers, by a table of its own. */
+#define TRANSFERS_LIBRARY IDENTITY_FOLDER "/transfers.so"
 #define TABLE_MAGIC "DRVS identity 1"
 
 enum { TABLE_ALIGNMENT = 4096, MAX_DEVICES = 256, MAX_ROWS = 16384, MAX_CHANGE_TIMES = 65536, PRIVATE_FOLDERS = 2, SIGNALLED_SLOTS = 256 };

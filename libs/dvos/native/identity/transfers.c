@@ -6,6 +6,7 @@
 
 #include <asm/termbits.h>
 #include <fcntl.h>
+#include <linux/aio_abi.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -106,6 +107,19 @@ OWN_FRAME long finish_random(long done, const long arguments[6]) {
   for (bool goes_on = true; goes_on && done < arguments[1];) {
     uint32_t before = read_counter(&table.short_transfers);
     long count = KERNEL(getrandom, arguments[0] + done, arguments[1] - done, arguments[2]);
+    if (count <= 0) break;
+    done += count;
+    goes_on = is_ended_by_stop(before);
+  }
+  return done;
+}
+
+/* io_getevents and io_pgetevents. Their timeout counts again. */
+OWN_FRAME long finish_events(long done, const long arguments[6], long number) {
+  for (bool goes_on = true; goes_on && done < arguments[1];) {
+    uint32_t before = read_counter(&table.short_transfers);
+    long events = (long)((struct io_event *)arguments[3] + done);
+    long count = call_kernel(number, (long[6]){arguments[0], arguments[1] - done, arguments[2] - done, events, arguments[4], arguments[5]});
     if (count <= 0) break;
     done += count;
     goes_on = is_ended_by_stop(before);
@@ -253,6 +267,7 @@ long finish_transfer(long done, const long arguments[6], long number) {
   Transfer transfer = {.fd = arguments[0], .number = number, .pieces = &whole, .piece_count = 1};
   switch (number) {
     case SYS_getrandom: return finish_random(done, arguments);
+    case SYS_io_getevents: case SYS_io_pgetevents: return finish_events(done, arguments, number);
     case SYS_sendfile: case SYS_splice: case SYS_copy_file_range: return finish_copy(done, arguments, number);
     case SYS_sendmmsg: case SYS_recvmmsg: return finish_messages(done, arguments, number);
     case SYS_sendmsg: case SYS_recvmsg:

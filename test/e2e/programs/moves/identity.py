@@ -177,6 +177,7 @@ def open_stat_file():
 
 @case(CPU)
 def cpu_time():
+    import glob
     import psutil
 
     def work():
@@ -189,7 +190,8 @@ def cpu_time():
     pid = fork(lambda: os.waitpid(fork(work), 0))
     spin(0.5)
     until(lambda: os.path.exists("worked"))
-    own = lambda: [time.process_time(), time.thread_time(), sum(os.times()[:2]), sum(psutil.Process().cpu_times()[:2])]
+    scheduled = lambda: [int(open(path).read().split()[0]) / 1e9 for path in glob.glob("/proc/self/schedstat") + glob.glob("/proc/thread-self/schedstat")]
+    own = lambda: [*scheduled(), time.process_time(), time.thread_time(), sum(os.times()[:2]), sum(psutil.Process().cpu_times()[:2])]
     children = lambda: sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     bytearray(b"x") * (48 << 20)
     before = [*own(), children()]

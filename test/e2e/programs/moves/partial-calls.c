@@ -2,12 +2,14 @@
 #define _GNU_SOURCE
 #include <assert.h>
 #include <fcntl.h>
+#include <linux/aio_abi.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <pty.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -56,9 +58,26 @@ static void *call(void *which) {
   return NULL;
 }
 
+static aio_context_t context;
+
+static void submit_read(int id) {
+  static char byte;
+  struct iocb request = {.aio_data = id, .aio_fildes = open("/proc/self/exe", O_RDONLY), .aio_buf = (long)&byte, .aio_nbytes = 1};
+  assert(syscall(SYS_io_submit, context, 1, &(struct iocb *){&request}) == 1 && close(request.aio_fildes) == 0);
+}
+
+static void *await_events(void *unused) {
+  struct io_event events[2];
+  assert(syscall(SYS_io_getevents, context, 2, 2, events, NULL) == 2 && events[0].data == 1 && events[1].data == 2);
+  return unused;
+}
+
 int main(void) {
   static char received[BYTES];
-  pthread_t threads[KINDS];
+  pthread_t threads[KINDS], waiter;
+  assert(syscall(SYS_io_setup, 2, &context) == 0);
+  submit_read(1);
+  pthread_create(&waiter, NULL, await_events, NULL);
   for (int at = 0; at < BYTES; at++) sent[at] = at % 251;
   for (long kind = 0; kind < KINDS; kind++) {
     open_ends(kind, ends[kind]);
@@ -74,5 +93,7 @@ int main(void) {
     else assert(recv(ends[kind][0], received, BYTES, MSG_WAITALL) == BYTES && memcmp(received, sent, BYTES) == 0);
     pthread_join(threads[kind], NULL);
   }
+  submit_read(2);
+  pthread_join(waiter, NULL);
   return puts("same") < 0;
 }

@@ -129,10 +129,10 @@ static void receive_with_control(void) {
 }
 
 static void receive_without_descriptor(void) {
-  assert(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && setrlimit(RLIMIT_NOFILE, &(struct rlimit){16, 16}) == 0);
+  assert(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && setrlimit(RLIMIT_NOFILE, &(struct rlimit){16, 128}) == 0);
   while (dup(1) >= 0) continue;
   pthread_create(&(pthread_t){0}, NULL, send_twice, NULL);
-  assert(recv(ends[1], (char[2]){0}, 2, MSG_WAITALL) == 2);
+  assert(recv(ends[1], (char[2]){0}, 2, MSG_WAITALL) == 2 && dup(1) < 0);
 }
 
 int main(int count, char **arguments) {

@@ -16,7 +16,7 @@ import {
 } from '../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 import { BorrowedTasks } from './borrowed-tasks.js';
-import { requireNoFragileTransfer } from './checkpoint/blocked-transfers.js';
+import { prepareTransfersForStop } from './checkpoint/blocked-transfers.js';
 import { ContainerImages } from './containers/container-images.js';
 import { mountTaskRoot } from './containers/container-root.js';
 import { TaskContainers } from './containers/task-containers.js';
@@ -263,7 +263,7 @@ export class SliceTasks {
   /** Freezes every task but one, or only those of `uid`, until `thaw`. A task that starts later runs. */
   freeze(except: number, uid?: number): Promise<void> {
     return this.#forEachOther(except, uid, async (pid, folders) => {
-      await requireNoFragileTransfer(this.#tasks.get(pid)?.group.pids() ?? []).catch((error: unknown) => {
+      await prepareTransfersForStop(this.#tasks.get(pid)?.group.pids() ?? []).catch((error: unknown) => {
         const reason = DrvsError.from(error).texts.message;
         throw new DrvsError('StateConflict', msg`task ${pid} cannot be frozen: ${reason}`);
       });

@@ -2,11 +2,19 @@
  * A stop ends a blocked call that has transferred part of its data. The identity library finishes most such calls
  * (native/identity/transfers.c). This module finds the others before the task is stopped, since the stop itself does the harm.
  */
+import { existsSync } from 'node:fs';
 import { open, readdir, readlink } from 'node:fs/promises';
 import { msg } from '@drvs/contracts';
+import { addTransfersLibrary } from '../identity-library.js';
 import { pinnedError } from './obstacles.js';
 import { fieldOf } from './proc-fields.js';
-import { describeProcess, injectionObstacle, readProc, type TaskProcess } from './task-processes.js';
+import {
+  describeProcess,
+  hasEntries,
+  injectionObstacle,
+  readProc,
+  type TaskProcess,
+} from './task-processes.js';
 
 /** By name, the call's numbers on x86-64 and on arm64, and the position of its socket flags among its arguments. */
 const CALLS = {
@@ -39,6 +47,17 @@ interface Call {
   readonly name: keyof typeof CALLS;
   readonly args: readonly bigint[];
   readonly flags: number;
+}
+
+/**
+ * Comes before each stop of a task.
+ * @param pids of the host
+ * @throws DrvsError with `details.pinned`
+ */
+export async function prepareTransfersForStop(pids: readonly number[]): Promise<void> {
+  const pid = pids.find((each) => existsSync(`/proc/${each}/root/.drvs/bin`));
+  if (process.arch === 'x64' && pid !== undefined && !(await hasEntries(pid))) await addTransfersLibrary(pid);
+  await requireNoFragileTransfer(pids);
 }
 
 /**
@@ -81,8 +100,6 @@ async function isFinished(caller: TaskProcess, { name, args, flags }: Call): Pro
   // The stop overwrites the size of the buffer for control messages, so the library could not deliver one.
   const fillsMessage = (name === 'recvmsg' || name === 'recvmmsg') && (flags & MSG_WAITALL) !== 0;
   if (fillsMessage && (await isPointerSet(caller.pid, args[1]! + CONTROL_OFFSET))) return false;
-  // Its wrapper needs no injection.
-  if (name === 'write' && caller.usesLibrary && process.arch === 'x64') return true;
   return (await injectionObstacle(caller)) === undefined;
 }
 

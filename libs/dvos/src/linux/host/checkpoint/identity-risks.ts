@@ -7,7 +7,13 @@ import { type Localizable, msg } from '@drvs/contracts';
 import { hasIdentityLibrary, IDENTITY_FOLDER } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
 import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
-import { describeProcesses, injectionObstacle, readProc, type TaskProcess } from './task-processes.js';
+import {
+  describeProcesses,
+  hasEntries,
+  injectionObstacle,
+  readProc,
+  type TaskProcess,
+} from './task-processes.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
 const COPIERS = new Set(['cp', 'mv', 'rsync']);
@@ -62,7 +68,9 @@ export async function cpuTimeRisk(
   if (!hasIdentityLibrary(pids)) return undefined;
   for (const each of await describeProcesses(pids)) {
     if (each.usesLibrary || isStarting(each)) continue;
-    const cause = CLOCK_GAPS[facts[`#clock-gap-${each.pid}`] ?? ''] ?? (await patchObstacle(each));
+    const gap = facts[`#clock-gap-${each.pid}`] ?? '';
+    const isTop = gap === 'busybox' && (await appletOf(each.pid)) === 'top';
+    const cause = CLOCK_GAPS[isTop ? 'proc' : gap] ?? (await patchObstacle(each));
     if (cause === undefined || (await readProc(each.pid, 'environ')).split('\0').includes(ALLOWS_RESET))
       continue;
     return msg`its program ${each.name} would count its CPU time from zero again, because ${cause} (${ALLOWS_RESET} in its environment allows that)`;
@@ -72,7 +80,15 @@ export async function cpuTimeRisk(
 
 async function patchObstacle(each: TaskProcess): Promise<Localizable | undefined> {
   const hasStatOpen = (await openFilesOf([each.pid])).some(({ path }) => STAT_FILE.test(path));
-  return hasStatOpen ? CLOCK_GAPS.proc : injectionObstacle(each);
+  if (hasStatOpen) return CLOCK_GAPS.proc;
+  const obstacle = await injectionObstacle(each);
+  return obstacle ?? ((await hasEntries(each.pid)) ? undefined : msg`the task began before release 0.6.0`);
+}
+
+/** The name by which BusyBox chooses the program that it runs. */
+async function appletOf(pid: number): Promise<string> {
+  const [program = '', applet = ''] = (await readProc(pid, 'cmdline')).split('\0');
+  return basename(basename(program) === 'busybox' ? applet : program);
 }
 
 /** glibc's loader has not yet mapped the library, which it does before the C library. */
@@ -94,8 +110,7 @@ async function riskOf(
   const file = await rememberedFile(pid, isRenumbered);
   if (file)
     return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
-  const [program = '', applet = ''] = (await readProc(pid, 'cmdline')).split('\0');
-  if (COPIERS.has(name) || COPIERS.has(basename(program) === 'busybox' ? applet : basename(program)))
+  if (COPIERS.has(name) || COPIERS.has(await appletOf(pid)))
     return msg`its program ${name} is copying files, and may skip those with a new device number`;
   if (hasChildren && START_TIME_READERS.test(maps))
     return msg`its program ${name} may not recognize its child processes by their new start times`;

@@ -17,7 +17,7 @@ import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { peerAddresses } from '../../../host/network/external-peers.js';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
 import { hasIdentityLibrary } from '../identity-library.js';
-import { requireNoFragileTransfer } from './blocked-transfers.js';
+import { prepareTransfersForStop, requireNoFragileTransfer } from './blocked-transfers.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { CheckpointKey } from './checkpoint-key.js';
@@ -149,7 +149,7 @@ export class SaveRequests {
         await this.host.runtimeFor(this.host.homeOf(task.pid)),
       ];
       const parent = this.#sentParent(parentId);
-      await requireNoFragileTransfer(this.host.processesOf(task.pid));
+      await prepareTransfersForStop(this.host.processesOf(task.pid));
       this.host.hideFreezer(task.pid);
       await this.#withinRoom(id, folder, () =>
         folder.preDump(runtime, this.host.containerOf(task.pid), parent),
@@ -173,7 +173,7 @@ export class SaveRequests {
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
         await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home);
-        await requireNoFragileTransfer(this.host.processesOf(task.pid));
+        await prepareTransfersForStop(this.host.processesOf(task.pid));
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>

@@ -53,10 +53,9 @@ export async function describeProcesses(pids: readonly number[]): Promise<TaskPr
   return processes.filter((each) => each !== undefined);
 }
 
-/** Why native/host/injection.c could not lead the process into the library. */
+/** Why native/host/injection.c could not lead the process into a library with entries. */
 export async function injectionObstacle({ pid, usesLibrary }: TaskProcess): Promise<Localizable | undefined> {
   if (process.arch !== 'x64') return msg`the node is not x86-64`;
-  if (!(await hasEntries(pid))) return msg`the task began before release 0.6.0`;
   if (usesLibrary) return undefined;
   const limits = await readProc(pid, 'limits');
   const limitOf = (name: string): number =>
@@ -72,7 +71,8 @@ export async function injectionObstacle({ pid, usesLibrary }: TaskProcess): Prom
   return undefined;
 }
 
-async function hasEntries(pid: number): Promise<boolean> {
+/** Whether the task's own library has them. */
+export async function hasEntries(pid: number): Promise<boolean> {
   const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = constants;
   const path = `/proc/${pid}/root${IDENTITY_LIBRARY}`;
   await using library = await open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK).catch(() => undefined);
