@@ -19,7 +19,9 @@ enum { RESTORE_STAGE = 2 };
 /* criu-preload.c */
 HOOK __attribute__((weak)) int drvs_act_as_site_account(void);
 
-static bool is_dumping;
+static bool is_dumping, has_short_transfer;
+
+static void note_short_transfer(pid_t thread) { has_short_transfer |= wait_needs_entry(thread); }
 
 static void continue_wait(pid_t thread) { wait_continue(thread, false); }
 
@@ -43,7 +45,9 @@ static bool inspect(pid_t init) {
   for (size_t at = 0; at < process_count; at++) {
     const char *gap = clock_patch_gap(processes[at].host_pid);
     if (gap) fprintf(facts, "#clock-gap-%d\t%s\n", processes[at].host_pid, gap);
+    for_each_thread(processes[at].host_pid, note_short_transfer);
   }
+  if (has_short_transfer) fputs("#short transfer\tyes\n", facts);
   if (!take_terminals(facts, true) || fclose(facts) != 0) return false;
   FILE *image = fopen(in_checkpoint("images/terminals.img"), "we");
   return image && save_terminals(image) && fclose(image) == 0;

@@ -4,6 +4,7 @@
 void wait_continue(pid_t thread, bool has_restart_block) { (void)thread, (void)has_restart_block; }
 void wait_admit_signals(pid_t thread) { (void)thread; }
 void wait_finish_transfer(pid_t thread) { (void)thread; }
+bool wait_needs_entry(pid_t thread) { return (void)thread, false; }
 #else
 #include "identity.h"
 #include "injection.h"
@@ -215,6 +216,15 @@ static void note_short_transfer(pid_t thread, TransferStep step) {
   Table *added = map_table(thread, TRANSFERS_LIBRARY);
   note_in_table(added, thread, step, false);
   note_in_table(map_table(thread, IDENTITY_LIBRARY), thread, step, added && step == REDIRECTED);
+}
+
+bool wait_needs_entry(pid_t thread) {
+  Registers r;
+  if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || !may_be_cut_short(thread, r.orig_rax, &r)) return false;
+  AddressSpace space = read_address_space(thread);
+  bool is_wrapped = (int)r.orig_rax == SYS_write && !bypasses_wrappers(&space);
+  free(space.regions);
+  return !is_wrapped;
 }
 
 void wait_continue(pid_t thread, bool has_restart_block) {

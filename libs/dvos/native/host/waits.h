@@ -11,6 +11,9 @@
 /* @param has_restart_block the kernel will continue a timed wait by itself, which it cannot after a checkpoint */
 void wait_continue(pid_t thread, bool has_restart_block);
 
+/* Before `wait_continue`: whether the stop has cut a transfer short, other than a `write` that the library's wrapper would finish. */
+bool wait_needs_entry(pid_t thread);
+
 /* For a thread that CRIU has set up to repeat a call: a signal that has arrived since interrupts it, as it would have. */
 void wait_admit_signals(pid_t thread);
 

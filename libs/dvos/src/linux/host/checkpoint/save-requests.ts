@@ -179,7 +179,7 @@ export class SaveRequests {
       await this.#withinRoom(id, folder, () =>
         folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning, parent),
       );
-      await new SavedProcesses(folder).record();
+      await new SavedProcesses(folder).record(purpose);
       const { holdsLocks } = await files.record(
         this.host.processesOf(task.pid),
         purpose,

@@ -19,8 +19,10 @@ import {
   writeProcesses,
 } from './process-tree.js';
 import { isRepairing } from './repairs.js';
-import { differencesOf, isOnlyDeleted } from './snapshot-comparison.js';
-import { TaskSnapshot, takeSnapshot } from './task-snapshot.js';
+import type { Purpose } from './saved-files.js';
+import { differencesOf, isOnlyDeleted, NEEDS_ENTRIES } from './snapshot-comparison.js';
+import { describeProcesses, hasEntries } from './task-processes.js';
+import { hostPidsOf, TaskSnapshot, takeSnapshot } from './task-snapshot.js';
 import { controllingMasters, reopenings } from './terminals.js';
 import { saveAffinity } from './thread-affinity.js';
 
@@ -28,6 +30,13 @@ const SNAPSHOT = 'snapshot.json';
 /** Up to which number the files of a tmpfs keep theirs. Each number, used or not, takes a few microseconds of the pause. */
 const MAX_KEPT_INODE = 4_000_000;
 const MAX_VALUE_CHARACTERS = 160;
+
+/** Whether a restore must lead the task into the library, to finish a transfer or to keep its CPU time (native/identity/entries.h). */
+async function needsEntries(facts: Record<string, string>): Promise<boolean> {
+  if ('#short transfer' in facts) return true;
+  const unwrapped = (await describeProcesses(hostPidsOf(facts))).find(({ usesLibrary }) => !usesLibrary);
+  return unwrapped !== undefined && hasEntries(unwrapped.pid);
+}
 
 export class SavedProcesses {
   readonly #images: CheckpointImages;
@@ -38,7 +47,7 @@ export class SavedProcesses {
   }
 
   /** While the saved task is held. @throws DrvsError with `details.pinned` */
-  async record(): Promise<void> {
+  async record(purpose: Purpose): Promise<void> {
     const facts = this.folder.factsOf('dump');
     if (facts === undefined || this.#snapshot !== undefined) return;
     if (facts['#undo'] !== undefined) {
@@ -50,7 +59,10 @@ export class SavedProcesses {
       throw pinnedError(msg`it has more than ${facts['#too many threads']} processes and threads together`);
     saveClocks(this.#images, facts);
     saveAffinity(this.folder);
-    this.#images.write(SNAPSHOT, JSON.stringify(await takeSnapshot(facts)));
+    const snapshot = await takeSnapshot(facts);
+    // A periodic checkpoint is given up if its restores fail.
+    if (purpose !== 'checkpoint' && (await needsEntries(facts))) snapshot.facts[NEEDS_ENTRIES] = '0.6.0';
+    this.#images.write(SNAPSHOT, JSON.stringify(snapshot));
   }
 
   /** Edits CRIU's tables. @returns what is left to its plugin and its preloaded library */

@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { expect, test } from '@jest/globals';
 import { messageOf, tableOfEntries } from './criu-tables.js';
 import { heldLocks, savedLocks } from './file-locks.js';
-import { differencesOf } from './snapshot-comparison.js';
+import { differencesOf, NEEDS_ENTRIES } from './snapshot-comparison.js';
 import { mappingsOf } from './task-snapshot.js';
 
 const { SIGALRM, SIGCHLD, SIGHUP } = constants.signals;
@@ -34,6 +34,11 @@ test.each([
   ['memory at 1000 of process 2 (sh)', inShell({ mappings: mapped(MAPS.replace('00000000', '00001000')) })],
 ])('a change of %s is a difference', (what, change) => {
   expect(found(change)).toEqual([what]);
+});
+
+test('the fact that makes release 0.5.0 refuse a task is no difference', () => {
+  const marked = { ...saved, facts: { ...saved.facts, [NEEDS_ENTRIES]: '0.6.0' } };
+  expect([...differencesOf(marked, saved, () => [])]).toEqual([]);
 });
 
 test('split mappings, another vDSO, notifications and the signal of a saved timer are none', () => {

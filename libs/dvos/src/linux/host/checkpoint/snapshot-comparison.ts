@@ -32,6 +32,8 @@ const NOTIFICATIONS = [
   SIGVTALRM,
 ];
 const MAY_APPEAR = ['foreground group', 'controlling terminal', 'owner'];
+/** A fact that only the saved copy has. Release 0.5.0 takes that for a difference, and so leaves the task at its source. */
+export const NEEDS_ENTRIES = 'the release of DRVS that it needs';
 const ABSENT = 'none';
 const ROOT_OWNER = '0,0,0,0 0,0,0,0';
 
@@ -56,7 +58,8 @@ export function* differencesOf(
       yield { ...difference, what: `${difference.what} of process ${before.pid} (${before.name})` };
   }
   yield* factDifferences(locksOf(saved), locksOf(restored));
-  yield* factDifferences(saved.facts, restored.facts);
+  const { [NEEDS_ENTRIES]: _, ...facts } = saved.facts;
+  yield* factDifferences(facts, restored.facts);
 }
 
 /** Whether a descriptor of one of these files differs in nothing but the file's name. */
