@@ -18,6 +18,7 @@ int main(int count, char **arguments) {
 #ifdef FROM_PARTS
   snprintf(path, sizeof path, "/proc/%d/%s", getpid(), arguments[count - 1]);
 #else
+  (void)count, (void)arguments;
   snprintf(path, sizeof path, "/proc/self/stat");
 #endif
   while (used_ticks() < WORK_TICKS) continue;
