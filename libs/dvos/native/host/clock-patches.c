@@ -186,7 +186,8 @@ static unsigned path_gaps(const uint8_t *text, size_t bytes) {
     /* The next chunk has all of it. */
     if (bytes == CHUNK_BYTES && found + MAX_PATH_BYTES > text + bytes) break;
     bool is_stat = begins_with(rest, "schedstat") || (begins_with(rest, "stat") && !begins_with(rest, "statm") && !begins_with(rest, "status"));
-    if (!*rest || (is_stat && rest > start)) gaps |= PROC_GAP;
+    /* musl's loader has /proc/ alone, to compare with. */
+    if (rest > start ? !*rest || is_stat : !*rest && memmem(text, bytes, "/stat", sizeof "/stat")) gaps |= PROC_GAP;
   }
   return gaps;
 }
