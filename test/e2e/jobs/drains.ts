@@ -117,8 +117,8 @@ export function drainTests() {
       const { stdout } = await bash(`mkdir snakemake-slurm; cd snakemake-slurm
         printf 'rule:\\n  output: "account"\\n  shell: "printenv SLURM_JOB_ACCOUNT >{output} || touch {output}"\\n' >Snakefile
         snakemake -j 1 --slurm --default-resources mem_mb=300 && rm account &&
-        snakemake -j 1 --slurm --default-resources slurm_account=optics 2>&1 | grep -q 'export SBATCH_ACCOUNT=NAME' &&
-        SBATCH_ACCOUNT=optics snakemake -j 1 --slurm --default-resources slurm_account=optics mem_mb=300; cat account`);
+        SBATCH_ACCOUNT=optics snakemake -j 1 --slurm --default-resources slurm_account=optics mem_mb=300 && rm account &&
+        snakemake -j 1 --slurm --default-resources slurm_account=optics mem_mb=300; cat account`);
       expect(stdout).toMatch(/(^|\n)optics\n$/);
     },
     SLOW_MS,

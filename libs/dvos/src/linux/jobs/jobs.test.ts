@@ -721,16 +721,17 @@ describe('a project', () => {
     expect(await slurm('ana', 'sacctmgr -nP show assoc user=ana format=account')).toBe('optics');
   });
 
-  test('is among the accounts that Snakemake checks, which without projects are only SBATCH_ACCOUNT', async () => {
+  test('is among the accounts that Snakemake checks, which without projects are SBATCH_ACCOUNT and those used before', async () => {
     const listed = (env?) => slurm('ana', 'sacctmgr -nP -s list user ana format=account%256', env);
     linux.projects.push({ ...optics, name: 'lenses' });
     expect(await listed()).toBe('optics\nlenses');
     linux.projects = [];
-    await submit(1, { account: 'former' });
     await expect(listed()).rejects.toThrow('export SBATCH_ACCOUNT=NAME');
+    await submit(1, { account: 'former' });
+    expect(await listed()).toBe('former');
     expect(await slurm('ana', 'sshare -U --format Account%256 --noheader')).toBe('');
     expect(await slurm('ana', 'sshare -UnP --format User')).toBe('ana');
-    expect(await listed({ SBATCH_ACCOUNT: 'unused' })).toBe('unused');
+    expect(await listed({ SBATCH_ACCOUNT: 'unused' })).toBe('unused\nformer');
   });
 
   test('past its budget holds new jobs until that is raised, and ends none', async () => {

@@ -84,13 +84,17 @@ export const sacctmgr: SlurmCommand = (deps, { args, env, user: asker }) => {
   );
   if (entity === 'accounts' || !asksForValidAccounts(deps, fields))
     return { lines: tableLines(fields, rows, options) };
-  const account = env.SBATCH_ACCOUNT;
+  const isForSnakemake = entity === 'users' && withAssociations;
+  const listed = rows.flatMap((row) => {
+    if (row.user === '') return row;
+    const accounts = new Set([env.SBATCH_ACCOUNT, ...(isForSnakemake ? usedAccounts(deps, row.user) : [])]);
+    return [...accounts].flatMap((account) => (account ? { ...row, account } : []));
+  });
   // Snakemake 7 takes an empty list to mean that its account is invalid, and shows only the text of a failure.
-  if (!account && entity === 'users' && withAssociations)
+  if (isForSnakemake && listed.length === 0)
     throw new JobError(
       'this DRVM has no projects, so sbatch takes any account and there is no list of them. To have one listed, run: export SBATCH_ACCOUNT=NAME',
     );
-  const listed = rows.flatMap((row) => (row.user === '' ? row : account ? { ...row, account } : []));
   return { lines: tableLines(fields, listed, options) };
 };
 
@@ -114,6 +118,13 @@ function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly 
   if (entity === 'associations') return users.flatMap(associationsOf);
   return entity === 'accounts' ? associationsOf('') : [{ user: '' }];
 }
+
+/** Snakemake takes the account of a person's earlier job, and requires it to be listed. */
+const usedAccounts = ({ jobs }: SlurmDeps, user: string): (string | undefined)[] =>
+  jobs.table.all().flatMap((job) => {
+    const submission = jobs.table.submissionOf(job);
+    return submission.user === user ? submission.account : [];
+  });
 
 function budgetOf({ user, project }: Row): string {
   const hours = { cpu: project?.cpuHours, 'gres/gpu': project?.gpuHours };
