@@ -32,13 +32,13 @@ import { reworded } from '../../operations/reworded.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, lockDrvm, onDrvm } from '../model/drvm-view.js';
 import { primarySliceOf } from '../model/primary-slice.js';
 import { replicasOf } from '../model/protection.js';
 import { vmSpecOf } from '../model/vm-spec.js';
@@ -120,7 +120,7 @@ export class ResizeService {
       const operation = await this.operations.start(tx, {
         kind,
         ...onDrvm(drvm),
-        params: { changes: JSON.parse(JSON.stringify(changes)), ...(primary && { primary }) },
+        params: toJson({ changes, ...(primary && { primary }) }),
         actor,
       });
       const words = plan.slices.map(({ node, reason }) => `${node}: ${reason}`).join('; ');
@@ -132,7 +132,7 @@ export class ResizeService {
       });
       await this.audit.append(tx, actor, kind, `drvm/${drvm.name}`, drvm.tenantId, {
         operation: operation.id,
-        asked: JSON.parse(JSON.stringify(input)),
+        asked: toJson(input),
       });
       return operation.id;
     });
@@ -152,7 +152,7 @@ export class ResizeService {
     generation: number | null,
     use: Use,
   ): Promise<{ drvm: BoundDrvm; plan: ResizePlan; nodes: ResizeNode[] }> {
-    await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+    await lockDrvm(tx, id);
     const drvm = {
       ...(await findDrvm(tx, id)),
       ...(await tx.drvm.findUniqueOrThrow({ where: { id }, select: NODE_BINDINGS })),

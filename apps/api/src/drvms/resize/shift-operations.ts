@@ -7,11 +7,11 @@ import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { actorLabel, SYSTEM } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { type DrvmRow, findDrvm, onDrvm } from '../model/drvm-view.js';
+import { type DrvmRow, findDrvm, lockDrvm, onDrvm } from '../model/drvm-view.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { requireNothingUnderWay } from '../slice-changes/change-records.js';
@@ -73,7 +73,7 @@ export class ShiftOperations {
    * @throws DrvsError OperationUnderWay
    */
   async lock(tx: Transaction, drvmId: string): Promise<{ drvm: DrvmRow; free: ByNode } | null> {
-    await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+    await lockDrvm(tx, drvmId);
     const drvm = await findDrvm(tx, drvmId);
     if (drvm.wantedState !== 'running') return null;
     await requireNothingUnderWay(tx, drvmId, null);
@@ -121,7 +121,7 @@ export class ShiftOperations {
     const operation = await this.operations.start(tx, {
       kind: 'drvm.resize',
       ...onDrvm(drvm),
-      params: { changes: JSON.parse(JSON.stringify(changes)), memory },
+      params: toJson({ changes, memory }),
       actor: SYSTEM,
     });
     await recordEvent(tx, {

@@ -11,12 +11,12 @@ import {
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
-import type { Prisma, Schedule } from '../../gen/client.js';
+import type { Schedule } from '../../gen/client.js';
 import { type Actor, actorLabel, systemActor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { type DueTimes, decide, dueTimes } from '../../platform/background-jobs/due-times.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
@@ -150,7 +150,7 @@ export class SchedulesService {
         },
       });
       await this.audit.append(tx, actor, 'schedule.change', `schedule/${row.name}`, null, {
-        change: JSON.parse(JSON.stringify(change)) as Prisma.InputJsonValue,
+        change: toJson(change),
       });
       return viewOf(row);
     });
