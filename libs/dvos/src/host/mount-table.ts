@@ -9,6 +9,8 @@ export interface Mount {
   path: string;
   /** Of its file system. */
   type: string;
+  /** Such as `server:/export/home`. */
+  source: string;
 }
 
 const unescaped = (field: string): string =>
@@ -19,7 +21,8 @@ export function parseMounts(text: string): Mount[] {
   return text.split('\n').flatMap((line) => {
     const [id, , device, root, path] = line.split(' ', 5).map(unescaped);
     if (device === undefined || root === undefined || path === undefined) return [];
-    return [{ id: Number(id), device, root, path, type: / - (\S+)/.exec(line)?.[1] ?? '' }];
+    const [, type = '', source = ''] = / - (\S+) (\S*)/.exec(line) ?? [];
+    return [{ id: Number(id), device, root, path, type, source }];
   });
 }
 

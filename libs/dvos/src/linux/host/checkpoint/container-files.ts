@@ -22,6 +22,14 @@ export function removedBindObstacle(pids: readonly number[]): Localizable | unde
   );
 }
 
+export function nfsBindObstacle(pids: readonly number[]): Localizable | undefined {
+  const [mount] = new ContainerViews().allOf(pids).flatMap(({ ambiguousMount }) => ambiguousMount ?? []);
+  return (
+    mount &&
+    msg`a restore could confuse its container's ${mount.path} with another folder of the same NFS file system; it can move once that container has ended`
+  );
+}
+
 /** A restore binds by name, and follows links that may be new. So these must be the same afterwards. */
 export function renamedBindsOf(pids: readonly number[]): string[] {
   const binds = new ContainerViews().allOf(pids).flatMap((view) =>
