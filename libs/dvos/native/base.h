@@ -60,6 +60,10 @@ enum { KILL_WAIT_MS = 30000 };
 _Noreturn void fail(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool is_transient(ssize_t result);
 void close_fd(int *fd);
+/* A file of /proc/PID, or "". The text lasts until the next call of any of these three. */
+const char *read_proc(pid_t pid, const char *file);
+/* What follows the name in /proc/PID/stat, or "". */
+const char *stat_fields(pid_t pid);
 pid_t parent_of(pid_t pid);
 int open_signal_fd(const int *signals);
 const char *link_path(void);

@@ -379,14 +379,7 @@ static void report_status(void *unused) {
   _exit(0);
 }
 
-static bool is_stopped(pid_t pid) {
-  char path[32], text[64] = {0};
-  snprintf(path, sizeof path, "/proc/%d/stat", pid);
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
-  char *name_end = read(fd, text, sizeof text - 3) > 0 ? strrchr(text, ')') : NULL;
-  close_fd(&fd);
-  return name_end && name_end[2] == 'T';
-}
+static bool is_stopped(pid_t pid) { return strncmp(stat_fields(pid), " T", 2) == 0; }
 
 int container_monitor_main(void) {
   int ready;

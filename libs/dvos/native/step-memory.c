@@ -104,17 +104,6 @@ static void find_members(Buffer *members) {
   if (processes) closedir(processes);
 }
 
-/* The text lasts until the next call. */
-static const char *read_proc(pid_t pid, const char *file) {
-  static char text[4096];
-  snprintf(text, sizeof text, "/proc/%d/%s", pid, file);
-  int fd = open(text, O_RDONLY | O_CLOEXEC);
-  ssize_t length = read(fd, text, sizeof text - 1);
-  close_fd(&fd);
-  text[length > 0 ? length : 0] = 0;
-  return text;
-}
-
 static uint64_t field_kib(const char *text, const char *name) {
   const char *found = strstr(text, name);
   return found ? strtoull(found + strlen(name), NULL, 10) : 0;
@@ -122,7 +111,7 @@ static uint64_t field_kib(const char *text, const char *name) {
 
 static uint64_t faults_of(pid_t pid) {
   unsigned long long faults = 0;
-  sscanf(strrchr(read_proc(pid, "stat"), ')') ?: "", ") %*c %*d %*d %*d %*d %*d %*u %llu", &faults);
+  sscanf(stat_fields(pid), " %*c %*d %*d %*d %*d %*d %*u %llu", &faults);
   return faults;
 }
 

@@ -74,12 +74,23 @@ void tcp_keep_alive(int fd) {
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){120}, sizeof(int));
 }
 
-pid_t parent_of(pid_t pid) {
-  char text[256];
-  snprintf(text, sizeof text, "/proc/%d/stat", pid);
+const char *read_proc(pid_t pid, const char *file) {
+  static char text[4096];
+  snprintf(text, sizeof text, "/proc/%d/%s", pid, file);
   int fd = open(text, O_RDONLY | O_CLOEXEC);
-  memset(text, 0, sizeof text);
-  char *name_end = read(fd, text, sizeof text - 8) > 0 ? strrchr(text, ')') : NULL;
+  ssize_t length = read(fd, text, sizeof text - 1);
   close_fd(&fd);
-  return name_end ? atoi(name_end + 4) : 0;
+  text[length > 0 ? length : 0] = 0;
+  return text;
+}
+
+const char *stat_fields(pid_t pid) {
+  const char *name_end = strrchr(read_proc(pid, "stat"), ')');
+  return name_end ? name_end + 1 : "";
+}
+
+pid_t parent_of(pid_t pid) {
+  pid_t parent = 0;
+  sscanf(stat_fields(pid), " %*c %d", &parent);
+  return parent;
 }
