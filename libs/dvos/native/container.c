@@ -72,12 +72,15 @@ static bool transfer_descriptor(bool sends, int *number, int *fd) {
   return count == sizeof *number && !(message.msg_flags & MSG_CTRUNC);
 }
 
-static bool take_pending(int number) {
+static bool take_pending(int number, int wait_ms) {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, number);
-  return sigtimedwait(&set, NULL, &(struct timespec){0}) > 0;
+  return sigtimedwait(&set, NULL, &(struct timespec){0, wait_ms * 1000000L}) > 0;
 }
+
+static bool is_readable(int fd, int wait_ms) { return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, wait_ms) > 0; }
+static bool is_stopped(pid_t pid) { return strncmp(stat_fields(pid), " T", 2) == 0; }
 
 /*
  * The terminal. The command is in another session, so it gets a second terminal as its /dev/tty. An interactive command has that as
@@ -85,7 +88,7 @@ static bool take_pending(int number) {
  */
 
 static int outer = -1, master = -1;
-static bool is_interactive;
+static bool is_interactive, has_ended;
 static struct termios known_modes;
 static Buffer typed;
 
@@ -101,7 +104,7 @@ static void copy_modes(bool is_running) {
   struct termios modes = {0};
   struct winsize size;
   if (ioctl(outer, TIOCGWINSZ, &size) == 0) ioctl(master, TIOCSWINSZ, &size);
-  if (!is_foreground() || tcgetattr(is_interactive ? outer : master, &modes) < 0) return;
+  if (has_ended || !is_foreground() || tcgetattr(is_interactive ? outer : master, &modes) < 0) return;
   struct termios wanted = modes;
   if (is_interactive) cfmakeraw(&wanted);
   /* A shell resets the terminal while its job is stopped. */
@@ -129,7 +132,8 @@ static int open_terminal(void) {
 static void read_keys(void *unused) {
   (void)unused;
   if (!is_interactive) poll(NULL, 0, KEY_WAIT_MS);
-  if (master_events() & POLLHUP || !is_foreground()) return;
+  /* After it has sent the last status, the monitor itself opens the terminal. */
+  if (master_events() & POLLHUP || is_readable(peer, 0) || !is_foreground()) return;
   if (buffer_read(&typed, outer) == 0) buffer_append(&typed, known_modes.c_cc + VEOF, 1);
 }
 
@@ -142,6 +146,8 @@ static void show_output(void *unused) {
   (void)unused;
   Buffer output = {0};
   buffer_read(&output, master);
+  /* A program turns off the echo before it asks for a password. */
+  copy_modes(true);
   while (output.length > 0 && (buffer_write(&output, outer) > 0 || is_transient(-1))) poll(&(struct pollfd){.fd = outer, .events = POLLOUT}, 1, CHECK_MS);
   buffer_free(&output);
 }
@@ -167,7 +173,7 @@ static void release_terminal(void) {
 /* For processes that outlive the command. */
 static void show_later_output(void) {
   if (master_events() == POLLHUP || fork() != 0) return;
-  for (; master_events() != POLLHUP; loop_wait()) loop_watch(master, POLLIN, show_output, NULL);
+  for (has_ended = true; master_events() != POLLHUP; loop_wait()) loop_watch(master, POLLIN, show_output, NULL);
   _exit(0);
 }
 
@@ -183,37 +189,30 @@ __attribute__((constructor)) static void remember_start(int count, char **words)
   ignores_sigpipe = sigaction(SIGPIPE, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-/* A child that stands in for the command's descendants. It reports the signals that it gets, as those were not for this process alone. */
-static void start_witness(const sigset_t *signals) {
+/* A child that stands in for the command's descendants. It answers whether it has got a signal too, which then was not for this process alone. */
+static void start_witness(void) {
   int ends[2];
-  if (pipe2(ends, O_CLOEXEC) < 0 || (settings.witness = fork()) < 0) fail(FATAL, "error: cannot start a process: %m");
-  witness_fd = ends[0];
+  if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) < 0 || (settings.witness = fork()) < 0) fail(FATAL, "error: cannot start a process: %m");
+  witness_fd = ends[settings.witness == 0];
+  close(ends[settings.witness > 0]);
   close(STDERR);
-  if (settings.witness > 0) return close_fd(&ends[1]);
+  if (settings.witness > 0) return;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  for (int number; getppid() == settings.caller;) {
-    if (sigwait(signals, &number) == 0 && write(ends[1], &(char){number}, 1) < 0) break;
-  }
+  for (uint8_t number; read(witness_fd, &number, 1) == 1;) send(witness_fd, &(bool){take_pending(number, WITNESS_WAIT_MS)}, 1, MSG_NOSIGNAL);
   _exit(0);
 }
 
-static bool is_for_group(int number) {
-  static bool is_witnessed[NSIG];
+static bool is_for_group(uint8_t number) {
   if (number == SIGCONT && kill(settings.witness, SIGCONT) == 0) return true;
-  int64_t end_ms = now_ms() + WITNESS_WAIT_MS;
-  for (uint8_t seen;;) {
-    int64_t left_ms = is_witnessed[number] ? 0 : end_ms - now_ms();
-    int ready = poll(&(struct pollfd){.fd = witness_fd, .events = POLLIN}, 1, left_ms > 0 ? left_ms : 0);
-    if (ready == 0) break;
-    if (ready < 0) continue;
-    if (read(witness_fd, &seen, 1) != 1) return true;
-    is_witnessed[seen] = true;
+  bool is_witnessed;
+  send(witness_fd, &number, 1, MSG_NOSIGNAL);
+  while (!is_readable(witness_fd, CHECK_MS)) {
+    if (is_stopped(settings.witness)) kill(settings.witness, SIGCONT);
   }
-  if (!is_witnessed[number]) return false;
-  is_witnessed[number] = false;
+  if (read(witness_fd, &is_witnessed, 1) != 1) return true;
   /* This process may have got the group's signal after its own. */
-  take_pending(number);
-  return true;
+  if (is_witnessed) take_pending(number, 0);
+  return is_witnessed;
 }
 
 static void forward_signal(void *unused) {
@@ -242,8 +241,11 @@ static void read_status(void *unused) {
   (void)unused;
   int status;
   bool is_known = transfer(false, &status, sizeof status);
+  bool has_stopped = is_known && WIFSTOPPED(status);
+  /* The terminal must stay until the monitor has ended. */
+  if (!has_stopped && master >= 0) transfer(false, &(char){0}, 1);
   release_terminal();
-  if (is_known && WIFSTOPPED(status)) return stop_with(WSTOPSIG(status));
+  if (has_stopped) return stop_with(WSTOPSIG(status));
   show_later_output();
   /* A command whose monitor was killed gets SIGKILL too. */
   if (!is_known) die_of(SIGKILL);
@@ -298,8 +300,10 @@ void container_run(const char *name, char **arguments) {
   if ((signal_fd = signalfd(-1, &forwarded, SFD_NONBLOCK | SFD_CLOEXEC)) < 0) fail(FATAL, "signalfd: %m");
   settings.terminal = open_terminal();
   if (transfer(true, &settings, sizeof settings) && transfer(true, buffer_data(&text), text.length)) send_descriptors();
-  start_witness(&forwarded);
+  start_witness();
   transfer(true, &(int){-settings.witness}, sizeof(int));
+  /* Until the command has started, keys and their signals would go to the monitor. */
+  transfer(false, &(char){0}, 1);
   for (;; loop_wait()) {
     loop_watch(signal_fd, POLLIN, forward_signal, NULL);
     watch_terminal();
@@ -323,6 +327,7 @@ static _Noreturn void execute_command(char *text) {
   setpgid(0, group);
   take_foreground();
   prctl(PR_SET_PDEATHSIG, SIGKILL);
+  transfer(true, &(char){0}, 1);
   int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
   dprintf(score, "%s", settings.oom_score);
   umask(settings.umask);
@@ -355,7 +360,7 @@ static void deliver_signal(void *unused) {
   if (forwarded.sender == getpid()) return;
   if (forwarded.number == SIGCONT) stopped = NEITHER;
   /* When init signals the whole task, this process has the signal pending, and the command has had it already. */
-  bool is_repeated = take_pending(forwarded.number) && forwarded.sender == 1 && forwarded.number != SIGCONT;
+  bool is_repeated = take_pending(forwarded.number, 0) && forwarded.sender == 1 && forwarded.number != SIGCONT;
   if (!is_repeated) signal_command(forwarded.number, forwarded.is_for_group);
 }
 
@@ -373,13 +378,11 @@ static void report_status(void *unused) {
   }
   if (stopped == COMMAND && kill(settings.caller, SIGCONT) == 0) stopped = NEITHER;
   if (WIFCONTINUED(status)) return;
+  transfer(true, &status, sizeof status);
   /* The end of a session sends SIGHUP to its foreground group, which may have processes that outlive the command. */
   take_foreground();
-  transfer(true, &status, sizeof status);
   _exit(0);
 }
-
-static bool is_stopped(pid_t pid) { return strncmp(stat_fields(pid), " T", 2) == 0; }
 
 int container_monitor_main(void) {
   int ready;
@@ -417,7 +420,8 @@ int container_monitor_main(void) {
       stopped = CALLER;
       signal_command(SIGSTOP, is_stopped(settings.witness));
     }
-    if (stopped == NEITHER) loop_wake_at(now_ms() + CHECK_MS);
+    /* The witness may stop later than the caller. */
+    if (stopped != COMMAND) loop_wake_at(now_ms() + CHECK_MS);
     loop_watch(signal_fd, POLLIN, report_status, NULL);
     loop_watch(peer, POLLIN, deliver_signal, NULL);
   }

@@ -93,11 +93,12 @@ def keys_for_the_next_command():
 
 
 def background_reader():
-    child = enter("$run sh -c 'exec >&2; echo is $$; read line; echo got $line' >/dev/null &\n", r"is (\d+)\n")[1]
+    # BusyBox's `read` polls first, so the keys of `fg` could stop it after bash has taken it for running.
+    child = enter("$run sh -c 'exec >&2; echo is $$; exec grep -n -m 1 two' >/dev/null &\n", r"is (\d+)\n")[1]
     has_state(child, "ST")
     enter("echo $((6 * 7))\n", "42\n")
     enter("fg\n", r"fg\n.*/dev/null\n")
-    enter("two\n", "got two\n0 outer> ")
+    enter("two\n", "1:two\n0 outer> ")
 
 
 def outliving_job():
