@@ -5,6 +5,12 @@ import { reportImport } from '../output/import-report.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
+interface ImportOptions {
+  tenant?: string;
+  dryRun?: boolean;
+  yes?: boolean;
+}
+
 export function registerUserImport(user: Command, shell: Shell): void {
   user
     .command('import')
@@ -12,12 +18,15 @@ export function registerUserImport(user: Command, shell: Shell): void {
     .argument('<file>', 'a CSV or xlsx file with user names or e-mail addresses (- for standard input)')
     .option('--tenant <tenant>', 'the department (default: your own)')
     .option('--dry-run', 'show the users as understood without creating any')
-    .action(async (file: string, { tenant, dryRun }: { tenant?: string; dryRun?: boolean }) => {
-      const bytes = await readInputFile(shell, file, MAX_TABLE_BYTES);
-      const report = await shell.api.post('/users/import', {
-        body: { file: bytes.toString('base64'), tenant, dryRun },
-      });
-      reportImport(shell, report, render);
+    .option('-y, --yes', 'do not show the preview and ask for confirmation')
+    .action(async (path: string, { tenant, dryRun, yes }: ImportOptions) => {
+      const file = (await readInputFile(shell, path, MAX_TABLE_BYTES)).toString('base64');
+      const send = (dryRun?: boolean) => shell.api.post('/users/import', { body: { file, tenant, dryRun } });
+      if (!dryRun && !yes && shell.stdin.isTTY && shell.stderr.isTTY) {
+        shell.note(render((await send(true)).rows));
+        await shell.confirm('Import this roster?', false);
+      }
+      reportImport(shell, await send(dryRun), render);
     });
 }
 

@@ -11,14 +11,12 @@ const PADDING = Buffer.from('\n\n');
  * @throws InputError UnreadableFile
  */
 export function decodeText(bytes: Uint8Array): string {
-  // Its ranking of 8-bit encodings needs more text than a list of names has, and only one of them is supported.
+  // Only one 8-bit encoding is supported, so chardet's ranking of those is not used.
   const unicode = analyse(Buffer.concat([bytes, PADDING])).find(({ name }) => /^UTF-(8|16)/.test(name));
-  if (!unicode?.name.startsWith('UTF-16') && !isUtf8(bytes)) requireOneEncoding(bytes);
-  const decoder = new TextDecoder(unicode?.name ?? 'windows-1252', { fatal: true });
+  if (!unicode?.name.startsWith('UTF-16')) requireOneEncoding(bytes);
   let text: string;
   try {
-    // Without `stream`, some versions of Node decode Windows-1252 as ISO 8859-1.
-    text = decoder.decode(bytes, { stream: true }) + decoder.decode();
+    text = new TextDecoder(unicode?.name ?? 'windows-1252', { fatal: true }).decode(bytes);
   } catch {
     throw notText();
   }
@@ -26,9 +24,9 @@ export function decodeText(bytes: Uint8Array): string {
   return text.replace(/^\uFEFF+/, '');
 }
 
-/** Either decoder would garble some lines of a file that two programs have written. @param bytes not valid UTF-8 */
+/** Either decoder would garble some lines of a file that two programs have written. */
 function requireOneEncoding(bytes: Uint8Array): void {
-  if (bytes.includes(0)) throw notText();
+  if (isUtf8(bytes) || bytes.includes(0)) return;
   const lines = Buffer.from(bytes)
     .toString('latin1')
     .split(/\r\n|\r|\n/)

@@ -2,7 +2,6 @@ import { msg } from '@drvs/contracts/localizable';
 import { CsvError, parse } from 'csv-parse/sync';
 import { decodeText } from '../files/text-files.js';
 import { InputError } from '../input-error.js';
-import { requireKnownCodePage } from './code-pages.js';
 import { MAX_COLUMNS, MAX_LINES, type SheetRow, tooLarge } from './sheet.js';
 
 export const DELIMITERS = [',', ';', '\t', '|'] as const;
@@ -12,7 +11,6 @@ export function csvLines(bytes: Uint8Array): string[] {
   const lines = decodeText(bytes)
     .replaceAll('\x1a', '')
     .split(/\r\n|\n|\r/);
-  requireKnownCodePage(bytes, lines);
   lines.length = lines.findLastIndex((line) => /[^\s,;|]/.test(line)) + 1;
   if (lines.length > MAX_LINES) throw tooLarge(msg`${MAX_LINES} lines`);
   return lines;

@@ -29,25 +29,11 @@ describe('CSV', () => {
   const inBytes = (...names: string[]) => Buffer.from(['name', ...names].join('\r\n'), 'latin1');
 
   test.each([
-    [
-      'Mac Roman',
-      ['Mar\x92a', 'Jos\x8e', 'Mu\x96oz', 'L\x97pez', 'Ra\x9cl', '\xe7lvarez', 'GARC\xeaA', 'P\x83REZ'],
-    ],
-    ['Mac Roman', ['Jo\x8bo', 'JO\xccO', 'Fran\x8dois', 'Zo\x91', 'J\x9arg', 'Wei\xa7', 'O\xd5Brien']],
-    ['CP850', ['Mar\xa1a', 'Jos\x82', 'Mu\xa4oz', 'Gonz\xa0lez', '\xb5lvarez', '\xe0scar', 'GARC\xd6A']],
-    ['CP850', ['Jo\xc6o', 'Sim\xe4es', 'Fran\x87ois', 'M\x81ller', 'J\x94rg', 'Wei\xe1']],
-  ])('in %s is refused for a single accent', (_, names) => {
-    for (const name of names)
-      expect(() => read(inBytes('Ana', name))).toThrow(
-        'Mac or MS-DOS encoding, which is not supported: line 3',
-      );
-  });
-
-  test.each([
     'María Núñez,González,Álvarez,Íñigo,Sá,GARCÍA PEÑA,Mª Ángeles,Nº 1,Ana\xa0Lopez,¡Hola!',
     'João,JOÃO,Conceição,CONCEIÇÃO,Simões,SIMÕES,Luís,Antônio,Ângela,Inês',
     'François,Hélène,Éric,Zoë,Anaïs,Leb\x9cuf,D\x92Angelo,Nom d\x92utilisateur,élève,«\xa0Léa\xa0»',
     'Müller,MÜLLER,Jörg,BJÖRN,Käthe,Weiß,Özil,\x84Jürgen\x93,\x93Bob\x94 O\x92Brien,Ana\x96Eva',
+    'Milo\x9a,\x8aimon,\x8eeljko,Dra\x9een,Øystein,Þóra,ørjan',
   ])('in Windows-1252 keeps %s', (list) => {
     for (const names of [list.split(','), ...list.split(',').map((name) => [name])])
       expect(rowsOf(inBytes(...names)).map(([, name]) => name)).toEqual(
