@@ -113,6 +113,19 @@ describe('a profile', () => {
     expect(await works(session)).toBe(true);
   });
 
+  test.each(['auditor', 'supra-admin'])(
+    'null takes a user who becomes %s out of the tenant',
+    async (role) => {
+      const name = `new-${role}`;
+      await person(name);
+      const { data } = await graphql(
+        `mutation { changeUser(name: "${name}", input: { role: "${role}", tenant: null }) { role tenant } }`,
+      );
+      expect(data.changeUser).toEqual({ role, tenant: null });
+      (await api.admin.delete(`/users/${name}`)).expect(204);
+    },
+  );
+
   test('is edited by its owner: the address with the password, the expiry never', async () => {
     const { session } = await person('caro', { role: 'tenant-admin' });
     const own = (body: object) => anonymous.patch<Problem>('/users/caro', body, session);

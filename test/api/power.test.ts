@@ -426,6 +426,12 @@ describe('how a node is switched', () => {
         `mutation { setNodePower(node: "node1", driver: "command", settings: ${settings}) { driver automatic } }`,
       ),
     ).toEqual({ setNodePower: { driver: 'command', automatic: true } });
+    const idleWatts = (model: string) =>
+      ask(`mutation { setNodePower(node: "node1", model: ${model}) { idleWatts } }`);
+    const byDefault = await idleWatts('"null"');
+    for (const model of [JSON.stringify('{"idleWatts":7}'), 'null'])
+      expect(await idleWatts(model)).toEqual({ setNodePower: { idleWatts: 7 } });
+    expect(await idleWatts('"null"')).toEqual(byDefault);
     expect(await ask('mutation { testNodePower(node: "node1") { power } }')).toEqual({
       testNodePower: { power: 'on' },
     });

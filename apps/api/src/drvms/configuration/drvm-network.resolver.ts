@@ -24,7 +24,9 @@ const DrvmNetworkInput = inputType(
   'DrvmNetworkInput',
   DrvmNetworkView.pick({ outbound: true, publish: true, address: true, open: true })
     .partial()
-    .describe('Each list that is given replaces the current one. `address` may also be auto or none'),
+    .describe(
+      'Each list that is given replaces the current one. `address` may also be auto, or none to remove it',
+    ),
   { publish: 'PublishedPortInput', open: 'OpenPortInput' },
 );
 type DrvmNetworkInput = InstanceType<typeof DrvmNetworkInput>;

@@ -93,9 +93,10 @@ export class UsersResolver {
     @Args('input', { type: () => UserChangeInput }) input: UserChangeInput,
   ): Promise<UserView> {
     // Null clears these.
-    const { displayName, email, expiresAt, oidcSubject, siteAccount } = input;
+    const { tenant, displayName, email, expiresAt, oidcSubject, siteAccount } = input;
     const change = UserChange.parse({
       ...withoutNulls(input),
+      tenant,
       displayName,
       email,
       expiresAt,

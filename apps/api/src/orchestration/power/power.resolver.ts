@@ -38,7 +38,8 @@ export class PowerResolver {
   }
 
   @Mutation(() => NodePower, {
-    description: 'settings, secret and model are JSON, as REST takes them; secrets are never shown again',
+    description:
+      'settings, secret and model are JSON, as REST takes them: the text "null" removes a secret or a model. Secrets are never shown again',
   })
   async setNodePower(
     @Changer() actor: Actor,
@@ -50,13 +51,11 @@ export class PowerResolver {
     @Args('model', { type: () => String, nullable: true }) model?: string,
     @Args('generation', { type: () => Int, nullable: true }) generation?: number,
   ): Promise<NodePower> {
-    const change = withoutNulls({
-      driver,
-      settings: json(settings, 'settings'),
+    const change = {
+      ...withoutNulls({ driver, automatic, settings: json(settings, 'settings') }),
       secret: json(secret, 'secret'),
-      automatic,
       model: json(model, 'model'),
-    });
+    };
     return powerObject(await this.power.set(actor, node, parsed(PowerChange, change), generation ?? null));
   }
 
