@@ -107,11 +107,15 @@ async function fillQueue(mpi, pollSeconds) {
     submit(user, `--open-mode=append ${options}`, `echo started\n${commands}`);
   jobs.mpi = await queue('ana', '-N 2 --mem=250', `${mpi}; srun --mpi=pmix mpi-squares 1 1000 ${HOLD}`);
   await untilRunning('ana', jobs.mpi);
-  const inside = `seq 1000 >/tmp/inner; echo running; while ls /home/shared | grep -q hold; do sleep ${pollSeconds}; done; wc -l </tmp/inner`;
+  const inside = `seq 1000 >/tmp/inner; exec 3>/out/log; echo before >&3; echo running
+    while ls /home/shared | grep -q hold; do sleep ${pollSeconds}; done
+    wc -l </tmp/inner; echo after >&3; cat /in/word /word; touch /in/new 2>/dev/null || echo read-only`;
   jobs.container = await queue(
     'beto',
     '--mem=600 --tmp=100',
-    `seq 500 >/tmp/outer; cat >inside <<'END'\n${inside}\nEND\napptainer exec tool.sif sh inside; wc -l </tmp/outer`,
+    `seq 500 >/tmp/outer; mkdir -p 'my input' results; echo folder >'my input/word'; echo file >word
+    cat >inside <<'END'\n${inside}\nEND
+    apptainer exec -B 'my input:/in:ro,results:/out,word:/word' tool.sif sh inside; wc -l </tmp/outer; cat results/log`,
   );
   await untilRunning('beto', jobs.container);
   jobs.array = await queue('carla', `-a ${ARRAY} --mem=300`, `python3 chain.py $SLURM_ARRAY_TASK_ID ${HOLD}`);
@@ -154,7 +158,7 @@ export async function expectResults(expectRuns = expectOneRun) {
   const n = BigInt(/numbers (\d+)/.exec(mpi)[1]);
   const squares = BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n);
   expect(mpi.replace(/ seconds.*/, '')).toBe(`started\nrunning on 2 ranks\nnumbers ${n} sum ${squares}\n`);
-  expect(container).toBe('started\nrunning\n1000\n500\n');
+  expect(container).toBe('started\nrunning\n1000\nfolder\nfile\nread-only\n500\nbefore\nafter\n');
   for (const [at, output] of chains.entries()) {
     const rounds = Number(/^\d+/m.exec(output));
     expect(output).toBe(`started\nrunning\n${rounds} ${chainOf(String(ARRAY[at]), rounds)}\n`);

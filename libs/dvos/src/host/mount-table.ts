@@ -9,12 +9,14 @@ export interface Mount {
   path: string;
   /** Of its file system. */
   type: string;
-  /** Such as `server:/export/home`. */
-  source: string;
 }
 
 const unescaped = (field: string): string =>
   field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+
+/** Linux reports the root `/` for every mount of NFS. Only the source, such as `server:/export/home`, names the folder. */
+export const realRootOf = (type: string, source: string, root: string): string =>
+  (type.startsWith('nfs') && /:(\/.*)/s.exec(source)?.[1]) || root;
 
 /** @param text of /proc/self/mountinfo (proc(5)) */
 export function parseMounts(text: string): Mount[] {
@@ -22,7 +24,7 @@ export function parseMounts(text: string): Mount[] {
     const [id, , device, root, path] = line.split(' ', 5).map(unescaped);
     if (device === undefined || root === undefined || path === undefined) return [];
     const [, type = '', source = ''] = / - (\S+) (\S*)/.exec(line) ?? [];
-    return [{ id: Number(id), device, root, path, type, source }];
+    return [{ id: Number(id), device, root: realRootOf(type, unescaped(source), root), path, type }];
   });
 }
 

@@ -29,12 +29,17 @@ export class CheckpointImages {
     return path === undefined ? Buffer.alloc(0) : readFileSync(path);
   }
 
-  /** The table of one of the task's namespaces, whose number is in the file's name. Those of its containers have higher ones. */
-  readOfNamespace(table: 'mountpoints' | 'timens'): Buffer {
+  /** One file for each namespace, whose number is in its name. The task's is first, since its containers have higher numbers. */
+  filesOfNamespaces(table: 'mountpoints' | 'timens'): string[] {
     const pattern = new RegExp(`^${table}-\\d+\\.img$`);
-    const [name] = readdirSync(this.folder)
+    return readdirSync(this.folder)
       .filter((each) => pattern.test(each))
       .sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
+  }
+
+  /** The table of the task's own namespace. */
+  readOfNamespace(table: 'mountpoints' | 'timens'): Buffer {
+    const [name] = this.filesOfNamespaces(table);
     return name === undefined ? Buffer.alloc(0) : this.read(name);
   }
 

@@ -6,7 +6,7 @@ import { type Localizable, msg } from '@drvs/contracts';
 import { type ContainerView, ContainerViews, type Location } from '../containers/container-mounts.js';
 import type { CheckpointImages } from './checkpoint-images.js';
 import { pinnedError } from './obstacles.js';
-import { isPrivate } from './open-files.js';
+import { isDeletedTarget, isPrivate } from './open-files.js';
 import { relocated, socketsOf } from './shared-files.js';
 
 /** The kernel's mark on a bind whose source has lost its name. */
@@ -15,18 +15,11 @@ const REMOVED = '//deleted';
 /** CRIU would bind a new, empty file in its place. */
 export function removedBindObstacle(pids: readonly number[]): Localizable | undefined {
   const mounts = new ContainerViews().allOf(pids).flatMap(({ own }) => own);
-  const path = mounts.find(({ root, path }) => root.endsWith(REMOVED) && !/^\/(dev|proc)\//.test(path))?.path;
+  const isRemoved = (root: string): boolean => root.endsWith(REMOVED) || isDeletedTarget(root);
+  const path = mounts.find(({ root, path }) => isRemoved(root) && !/^\/(dev|proc)\//.test(path))?.path;
   return (
     path &&
     msg`what its container has bound at ${path} was removed or replaced; it can move once that container has ended`
-  );
-}
-
-export function nfsBindObstacle(pids: readonly number[]): Localizable | undefined {
-  const [mount] = new ContainerViews().allOf(pids).flatMap(({ ambiguousMount }) => ambiguousMount ?? []);
-  return (
-    mount &&
-    msg`a restore could confuse its container's ${mount.path} with another folder of the same NFS file system; it can move once that container has ended`
   );
 }
 

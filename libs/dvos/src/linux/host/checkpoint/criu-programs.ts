@@ -55,9 +55,9 @@ esac
 set -- "$CRTOOLS_IMAGE_DIR"/tcp-stream-*
 [ ! -e "$1" ] || exec nsenter --target "$CRTOOLS_INIT_PID" --net '${nft}' "$rules"`;
 
-/** The agent cuts the task's link itself. Options that let a checkpoint refer to the host stay off. */
+/** The agent cuts the task's link itself, and checks its NFS mounts (nfs-mounts.ts). Options that let a checkpoint refer to the host stay off. */
 const settings = (folder: string): string =>
-  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/actions"\n`;
+  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nenable-fs nfs,nfs4\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/actions"\n`;
 
 /** With this environment, runc uses one particular CRIU. */
 export interface CriuEnvironment {

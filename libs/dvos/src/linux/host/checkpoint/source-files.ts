@@ -8,12 +8,13 @@ import type { ContainerRoot } from '../containers/container-mounts.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
-import { nfsBindObstacle, removedBindObstacle, renamedBindsOf, useTaskPaths } from './container-files.js';
+import { removedBindObstacle, renamedBindsOf, useTaskPaths } from './container-files.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { cpuTimeRisk, identityObstacle, identityRisk } from './identity-risks.js';
 import { poolTime } from './later-changes.js';
 import { mappedLockObstacle } from './mapped-locks.js';
+import { nameNfsFolders } from './nfs-mounts.js';
 import {
   connectionObstacle,
   directoryObstacle,
@@ -66,7 +67,6 @@ export async function requireSavableFiles(
     directoryObstacle(files) ??
     walkObstacle((await walkedFiles(copied))[0]?.path) ??
     removedBindObstacle(pids) ??
-    nfsBindObstacle(pids) ??
     leaseObstacle(files) ??
     unnamedFileObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
@@ -121,6 +121,7 @@ export class SourceFiles {
   }
 
   async #examine(pids: readonly number[], open: readonly OpenFile[], purpose: Purpose): Promise<Findings> {
+    nameNfsFolders(this.saved.images);
     const table = useTaskPaths(this.saved.images, pids);
     const { direct, links } = reopenedNames(table, this.saved.images.read('remap-fpath.img'));
     // CRIU removes its link as soon as the task runs on.

@@ -2,18 +2,17 @@ import { expect, test } from '@jest/globals';
 import { parseMounts } from '../../../host/mount-table.js';
 import { ContainerView } from './container-mounts.js';
 
-const nfs = (device, path, folder) =>
-  `415 407 ${device} / ${path} rw,relatime - nfs4 files:/export/${folder} rw,vers=4.2`;
-const HOME = nfs('0:41', '/home', 'pool/home');
-const LOCAL = '20 1 8:1 /pool/home /home rw - ext4 /dev/sda1 rw';
+const nfs = (path, folder, server = 'files') =>
+  `415 407 0:41 / ${path} rw,relatime - nfs4 ${server}:/export/${folder} rw,vers=4.2`;
+const TASK = [nfs('/srv/software', 'software'), nfs('/home', 'pool/home')];
 
 test.each([
-  ['/home alone', [HOME], [], undefined],
-  ['a folder of another NFS file system', [HOME, nfs('0:42', '/srv/software', 'software')], [], undefined],
-  ['a folder of the same one', [HOME, nfs('0:41', '/srv/software', 'software')], [], '/home'],
-  ['a bind from /home on NFS', [HOME], [nfs('0:41', '/data', 'pool/home/ana/data')], '/data'],
-  ['a bind from a local /home', [LOCAL], ['21 1 8:1 /pool/home/ana /data rw - ext4 /dev/sda1 rw'], undefined],
-])('the ambiguous mount of a container with %s', (_name, ofTask, binds, path) => {
-  const [own, task] = [[...ofTask, ...binds], ofTask].map((lines) => parseMounts(lines.join('\n')));
-  expect(new ContainerView(own, task).ambiguousMount?.path).toBe(path);
+  [nfs('/home', 'pool/home'), '/home/ana/x', '/home/ana/x'],
+  [nfs('/opt', 'software'), '/opt/x', '/srv/software/x'],
+  [nfs('/data', 'pool/home/ana/my\\040data'), '/data/x', '/home/ana/my data/x'],
+  [nfs('/data', 'pool/home/ana', '[fd00::1]'), '/data/x', '/home/ana/x'],
+  [nfs('/data', 'pool/homework'), '/data/x', undefined],
+])('with the bind %s, a container has %s at %s of its task', (bind, path, expected) => {
+  const view = new ContainerView(parseMounts(bind), parseMounts(TASK.join('\n')));
+  expect(view.locate(path)?.path).toBe(expected);
 });

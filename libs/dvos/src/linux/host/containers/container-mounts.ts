@@ -43,18 +43,6 @@ export class ContainerView {
     private readonly ofTask: readonly Mount[],
   ) {}
 
-  /**
-   * CRIU and `locate` know a container's mount by its device and root. NFS gives every folder of a file system the root `/`,
-   * and names the folder only in the source, so another folder could be taken for it.
-   */
-  get ambiguousMount(): Mount | undefined {
-    return this.own.find(
-      ({ type, device, source }) =>
-        type.startsWith('nfs') &&
-        this.ofTask.some((other) => other.device === device && other.source !== source),
-    );
-  }
-
   /** @param mount one of `own`. @returns nothing for a file of the image */
   locate(path: string, mount: Mount | undefined = mountOf(this.own, path)): Location | undefined {
     if (mount === undefined) return undefined;
