@@ -71,6 +71,13 @@ export class BinaryReader {
     return this.bytes.subarray(start, this.at);
   }
 
+  /** A section or a function body: a reader for as many bytes as the next number says. */
+  sized(): BinaryReader {
+    const size = this.u32();
+    this.skip(size);
+    return new BinaryReader(this.bytes, this.at - size, this.at);
+  }
+
   name(): string {
     return decoder.decode(this.take(this.u32()));
   }

@@ -1,4 +1,5 @@
-import { BinaryReader, BinaryWriter } from './binary.js';
+import { BinaryWriter } from './binary.js';
+import { Section, sectionsOf } from './sections.js';
 
 /**
  * The custom section of the branch hinting proposal, which goes before the code: tells the engine which branches are
@@ -10,26 +11,22 @@ const UNLIKELY = 0;
 /** function index -> byte offsets, from the start of the function's locals, of its `if` and `br_if` that are unlikely */
 export type BranchHints = Map<number, number[]>;
 
-export function writeBranchHints(out: BinaryWriter, hints: BranchHints): void {
+/** The whole section, or no bytes without hints. */
+export function branchHintsSection(hints: BranchHints): Uint8Array {
   const functions = [...hints].filter(([, offsets]) => offsets.length > 0).sort(([a], [b]) => a - b);
-  if (functions.length === 0) return;
+  if (functions.length === 0) return new Uint8Array(0);
   const section = new BinaryWriter(1024).name(SECTION).u32(functions.length);
   for (const [index, offsets] of functions) {
     section.u32(index).u32(offsets.length);
     for (const offset of offsets.sort((a, b) => a - b)) section.u32(offset).u32(1).u8(UNLIKELY);
   }
-  out.u8(0).sized(section);
+  return new BinaryWriter().u8(Section.custom).sized(section).result();
 }
 
 export function readBranchHints(bytes: Uint8Array): BranchHints {
   const hints: BranchHints = new Map();
-  const reader = new BinaryReader(bytes, 8);
-  while (!reader.isDone) {
-    const id = reader.u8();
-    const size = reader.u32();
-    const section = new BinaryReader(bytes, reader.at, reader.at + size);
-    reader.skip(size);
-    if (id !== 0 || section.name() !== SECTION) continue;
+  for (const [id, section] of sectionsOf(bytes)) {
+    if (id !== Section.custom || section.name() !== SECTION) continue;
     for (let functions = section.u32(); functions > 0; functions--) {
       const index = section.u32();
       const offsets: number[] = [];

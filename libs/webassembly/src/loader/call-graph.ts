@@ -1,6 +1,6 @@
 import { BinaryReader } from './binary.js';
 import { decode, Instruction, op } from './instructions.js';
-import type { FunctionType, ParsedModule } from './module.js';
+import type { Body, FunctionType, ParsedModule } from './module.js';
 
 /**
  * Who calls whom, and which calls close a cycle.
@@ -20,18 +20,12 @@ export interface CallGraph {
   isInTable(index: number): boolean;
 }
 
-export function buildCallGraph(
-  module: ParsedModule,
-  bodyStarts: readonly number[],
-  roots: readonly number[],
-): CallGraph {
+export function buildCallGraph(module: ParsedModule, roots: readonly number[]): CallGraph {
   const imported = module.importedFunctions.length;
   const functions = module.functions.length;
   const signature = signatures(module.types);
   const inTables = tableFunctionsBySignature(module, signature);
-  const callees = module.bodies.map((body, i) =>
-    directCalls(module, bodyStarts[i]!, body.end, imported, signature),
-  );
+  const callees = module.bodies.map((body) => directCalls(module, body, signature));
 
   // Nodes: 0..functions-1 are functions, functions+s stands for the indirect calls of signature s.
   const nodes = functions + module.types.length;
@@ -108,15 +102,10 @@ function tableFunctionsBySignature(
   return new Map([...found].map(([key, set]) => [key, [...set]]));
 }
 
-function directCalls(
-  module: ParsedModule,
-  start: number,
-  end: number,
-  imported: number,
-  signature: readonly number[],
-): number[] {
+function directCalls(module: ParsedModule, { codeStart, end }: Body, signature: readonly number[]): number[] {
+  const imported = module.importedFunctions.length;
   const found = new Set<number>();
-  const reader = new BinaryReader(module.bytes, start, end);
+  const reader = new BinaryReader(module.bytes, codeStart, end);
   const instruction = new Instruction();
   while (!reader.isDone) {
     decode(reader, instruction);

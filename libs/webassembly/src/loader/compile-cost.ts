@@ -9,9 +9,17 @@
  * The factors are fitted to `node --trace-wasm-compilation-times` on Ruby, CPython and generated functions;
  * compile-cost.lab.test.ts compares them with the installed V8.
  */
+
 import { BinaryReader } from './binary.js';
-import { decode, EMPTY_BLOCK, Instruction, op } from './instructions.js';
-import { type FunctionType, type ParsedModule, parseModule, typeOfFunction } from './module.js';
+import { decode, Instruction, op } from './instructions.js';
+import {
+  type Body,
+  type FunctionType,
+  type ParsedModule,
+  parseModule,
+  typeOfBlock,
+  typeOfFunction,
+} from './module.js';
 import { simpleEffect } from './operand-types.js';
 
 /** Working memory for a compiler that fits in the DVOS's own part of a slice. */
@@ -38,7 +46,7 @@ const MAX_INLINED_CALLS = 60;
 /** @param bytes a valid module */
 export function estimateCompileCost(bytes: Uint8Array, thresholdBytes = FREE_COMPILER_BYTES): CompileCost {
   const module = parseModule(bytes);
-  const shapes = module.bodies.map((_, index) => new Survey(module, index).run());
+  const shapes = module.bodies.map((body) => new Survey(module, body).run());
   const inlinedSlots = shapes.reduce(
     (max, shape) => (shape.bytes > MAX_INLINED_BYTES ? max : Math.max(max, shape.edgeSlots)),
     0,
@@ -91,7 +99,6 @@ interface Construct {
   assigned: number;
 }
 
-const NO_VALUES: FunctionType = { parameters: [], results: [] };
 const SELECT = 0x1b;
 /** Signed divisions and conversions to integers, which the optimizer turns into branches. */
 const BRANCHING = new Set([0x6d, 0x6f, 0x7f, 0x81, 0xa8, 0xa9, 0xaa, 0xab, 0xae, 0xaf, 0xb0, 0xb1, op.bulk]);
@@ -112,20 +119,14 @@ class Survey {
 
   constructor(
     private readonly module: ParsedModule,
-    index: number,
+    { start, codeStart, end, type, localCount }: Body,
   ) {
-    const { start, end } = module.bodies[index]!;
-    const { parameters, results } = module.types[module.functions[index]!]!;
-    this.#reader = new BinaryReader(module.bytes, start, end);
-    this.#locals = parameters.length;
-    for (let groups = this.#reader.u32(); groups > 0; groups--) {
-      this.#locals += this.#reader.u32();
-      this.#reader.u8();
-    }
+    this.#reader = new BinaryReader(module.bytes, codeStart, end);
+    this.#locals = type.parameters.length + localCount;
     this.#shape.bytes = end - start;
     this.#shape.moves = this.#locals;
     this.#constants = this.#locals;
-    this.#enter(op.block, { parameters: [], results });
+    this.#enter(op.block, { parameters: [], results: type.results });
   }
 
   run(): Shape {
@@ -157,10 +158,9 @@ class Survey {
   #control({ code, immediate, depths }: Instruction): void {
     const { module } = this;
     if (code === op.if || code === op.brIf || code === op.brTable || code === op.callIndirect) this.#pop(1);
-    if (code === op.block || code === op.loop || code === op.if) {
-      const simple = immediate === EMPTY_BLOCK ? NO_VALUES : { parameters: [], results: [immediate] };
-      this.#enter(code, immediate < 256 ? simple : module.types[immediate - 256]!);
-    } else if (code === op.else) {
+    if (code === op.block || code === op.loop || code === op.if)
+      this.#enter(code, typeOfBlock(module, immediate));
+    else if (code === op.else) {
       const { height, type, constants } = this.#open.at(-1)!;
       this.#height = height + type.parameters.length;
       this.#constants = constants;

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
-import { BinaryReader, BinaryWriter } from './binary.js';
+import { BinaryWriter } from './binary.js';
 import { parseModule } from './module.js';
-import { Section } from './sections.js';
+import { insertBeforeCode, Section } from './sections.js';
 
 /** One function of a module is optimized at a time, so that the optimizer's memory is that of the largest. */
 export function limitCompilerThreads(): void {
@@ -33,9 +33,6 @@ export function compileRestricted(bytes: Uint8Array, baselineOnly: readonly numb
 }
 
 function withEagerFunctions(bytes: Uint8Array, eager: readonly number[]): Uint8Array {
-  const reader = new BinaryReader(bytes, 8);
-  while (reader.u8() !== Section.code) reader.skip(reader.u32());
-  const codeAt = reader.at - 1;
   const first = parseModule(bytes).importedFunctions.length;
   const content = new BinaryWriter().name(PRIORITIES).u32(eager.length);
   // The offset 0 means the whole function. A hint of one byte is a priority, and asks for no optimization.
@@ -45,6 +42,5 @@ function withEagerFunctions(bytes: Uint8Array, eager: readonly number[]): Uint8A
       .u32(0)
       .u32(1)
       .u8(0);
-  const section = new BinaryWriter().u8(Section.custom).sized(content).result();
-  return Buffer.concat([bytes.subarray(0, codeAt), section, bytes.subarray(codeAt)]);
+  return insertBeforeCode(bytes, new BinaryWriter().u8(Section.custom).sized(content).result());
 }

@@ -1,4 +1,4 @@
-import { type BinaryReader, MalformedModule } from './binary.js';
+import { type BinaryReader, type BinaryWriter, MalformedModule } from './binary.js';
 
 /** Opcodes that the loader must know by name (core specification, appendix "Index of Instructions"). */
 export const op = {
@@ -22,7 +22,9 @@ export const op = {
   localTee: 0x22,
   globalGet: 0x23,
   globalSet: 0x24,
+  i64Load: 0x29,
   i32Store: 0x36,
+  i64Store: 0x37,
   memoryGrow: 0x40,
   i32Const: 0x41,
   i64Const: 0x42,
@@ -30,6 +32,7 @@ export const op = {
   f64Const: 0x44,
   i32Eq: 0x46,
   i32Ne: 0x47,
+  i32GtS: 0x4a,
   i32GtU: 0x4b,
   i32LeU: 0x4d,
   i32LtS: 0x48,
@@ -77,7 +80,7 @@ export class Instruction {
   /** byte offsets of the whole instruction */
   start = 0;
   end = 0;
-  /** branch depth, function index, type index, local or global index, constant: what the instruction has */
+  /** branch depth, function index, type index, local, global or segment index, constant: what the instruction has */
   immediate = 0;
   /** the table of a call_indirect */
   table = 0;
@@ -179,18 +182,9 @@ function readBlockType(reader: BinaryReader): number {
   return 256 + reader.u32();
 }
 
-export function writeBlockTypeBytes(blockType: number): number[] {
-  if (blockType < 256) return [blockType];
-  // A type index is a *signed* number here, so that it cannot be taken for a value type.
-  const bytes: number[] = [];
-  let rest = blockType - 256;
-  for (;;) {
-    const byte = rest & 0x7f;
-    rest >>= 7;
-    if (rest === 0 && (byte & 0x40) === 0) return [...bytes, byte];
-    bytes.push(byte | 0x80);
-  }
-}
+/** A type index is a signed number here, so that it cannot be taken for a value type. */
+export const writeBlockType = (out: BinaryWriter, blockType: number): BinaryWriter =>
+  blockType < 256 ? out.u8(blockType) : out.s32(blockType - 256);
 
 export function requireNumber(valueType: number): void {
   if (valueType < 0x7b || valueType > 0x7f) throw new UnsupportedInstruction('reference values', REFERENCES);
@@ -218,7 +212,7 @@ function decodeBulk(reader: BinaryReader, into: Instruction): void {
   switch (into.sub) {
     case bulkOp.memoryInit:
     case bulkOp.memoryCopy:
-      reader.u32();
+      into.immediate = reader.u32();
       reader.u32();
       return;
     case bulkOp.dataDrop:
@@ -268,3 +262,6 @@ function refusal(code: number): Error {
   if (code >= 0xd0 && code <= 0xd6) return new UnsupportedInstruction('reference values', REFERENCES);
   return new MalformedModule(`unknown instruction 0x${code.toString(16)}`);
 }
+
+export const isBulkWrite = ({ code, sub }: Instruction): boolean =>
+  code === op.bulk && (sub === bulkOp.memoryCopy || sub === bulkOp.memoryFill || sub === bulkOp.memoryInit);

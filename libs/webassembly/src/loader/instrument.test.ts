@@ -374,14 +374,13 @@ describe('a program made to keep the loader busy', () => {
 
 describe('the description of an instrumented module', () => {
   it('says what an image is made of', () => {
-    const { module, notes } = instrument(
+    const { module } = instrument(
       assemble(PROGRAMS['globals of every type, a start function and a grown memory']!),
     );
     const meta = readMeta(module);
     expect(meta).toMatchObject({
       loaderVersion: LOADER_VERSION,
       memory: { initialPages: 1, maximumPages: null },
-      fuelType: 'i32',
       globals: [
         { export: 'drvs.g0', type: 'i32' },
         { export: 'drvs.g1', type: 'i64' },
@@ -390,9 +389,7 @@ describe('the description of an instrumented module', () => {
       ],
       tables: [],
       imports: [{ module: 'wasi_snapshot_preview1', name: 'fd_write', kind: 'blocking' }],
-      hasStartSection: true,
     });
-    expect(notes).toHaveLength(1);
   });
 
   it('is the same, to the byte, each time', () => {

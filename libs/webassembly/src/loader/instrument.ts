@@ -21,21 +21,14 @@ const MIB = 1024 * 1024;
 const MAX_BASELINE_MIB = 512;
 const MAX_RESIDENT_MIB = 1024;
 
-export interface Instrumented {
-  module: Uint8Array;
-  /** what a person may want to know of the program, in sentences */
-  notes: string[];
-}
-
 /**
  * Makes of a WASI program a module whose processes can be stopped at any time, moved and restored.
  * Pure: the same bytes in, the same bytes out. Takes about half a second per MiB of code; keep the result by the hash of the
  * program and `LOADER_VERSION`.
  * @throws DrvsError NotWebAssembly, UnsupportedModule
  */
-export function instrument(module: Uint8Array): Instrumented {
+export function instrument(module: Uint8Array): { module: Uint8Array } {
   const { parsed, imports } = validate(module);
-  const notes: string[] = [];
   let written: ReturnType<typeof rewriteModule>;
   try {
     written = rewriteModule(
@@ -51,21 +44,15 @@ export function instrument(module: Uint8Array): Instrumented {
     loaderVersion: LOADER_VERSION,
     memory: { initialPages: memory.minimum, maximumPages: memory.maximum ?? null },
     instanceBytes: instanceBytes(parsed),
-    fuelType: 'i32',
     globals: written.globals,
     stackPointer: written.stackPointer,
     hasPassiveData: written.hasPassiveData,
-    // Programs that change tables are refused, so that a table is what instantiation makes it.
     tables: [],
     imports: imports.map(({ module: from, name, kind }) => ({ module: from, name, kind })),
-    hasStartSection: parsed.start !== undefined,
     stackBytes: STACK_BYTES,
     cost: checkedCost(code, parsed.importedFunctions.length),
   };
-  if (parsed.start !== undefined) notes.push('The start function is run at the head of _start.');
-  if (imports.some(({ module: from }) => from === 'wasi_unstable'))
-    notes.push('The program was made for WASI preview 0 (wasi_unstable), of which preview 1 is served.');
-  return { module: withMeta(code, meta), notes };
+  return { module: withMeta(code, meta) };
 }
 
 const isBlocking = (module: string, name: string): boolean =>

@@ -7,9 +7,11 @@
  * A local may share a slot if it is first assigned, and then used only up to the end of the block or arm in which that
  * assignment stands. Every use is then reached through the assignment, so the slot's earlier value is never seen.
  */
+
 import { BinaryReader, BinaryWriter } from './binary.js';
 import { decode, Instruction, op } from './instructions.js';
-import type { ParsedModule, Range } from './module.js';
+import type { ParsedModule } from './module.js';
+import { type Body, localTypes } from './module.js';
 import { changeSections, Section } from './sections.js';
 
 /** Functions with no more locals than this are cheap to compile as they are. */
@@ -38,9 +40,7 @@ const isLocalAccess = (code: number): boolean => code >= op.localGet && code <= 
 
 /** @returns the module's own bytes if no function has many locals */
 export function mergeLocals(module: ParsedModule): Uint8Array {
-  const merged = module.bodies.map((body, index) =>
-    mergeInBody(module.bytes, body, module.types[module.functions[index]!]!.parameters.length),
-  );
+  const merged = module.bodies.map((body) => mergeInBody(module.bytes, body));
   if (merged.every((body) => body === null)) return module.bytes;
   const code = new BinaryWriter(module.bytes.length).u32(merged.length);
   for (const [index, { start, end }] of module.bodies.entries()) {
@@ -51,12 +51,13 @@ export function mergeLocals(module: ParsedModule): Uint8Array {
   return changeSections(module.bytes, { [Section.code]: () => code });
 }
 
-function mergeInBody(bytes: Uint8Array, { start, end }: Range, parameters: number): BinaryWriter | null {
-  const reader = new BinaryReader(bytes, start, end);
-  const groups = Array.from({ length: reader.u32() }, () => ({ count: reader.u32(), type: reader.u8() }));
-  if (groups.reduce((sum, { count }) => sum + count, 0) <= MAX_UNMERGED_LOCALS) return null;
-  const types = groups.flatMap(({ count, type }) => new Array<number>(count).fill(type));
-  const ranges = liveRanges(new BinaryReader(bytes, reader.at, end), parameters);
+function mergeInBody(bytes: Uint8Array, body: Body): BinaryWriter | null {
+  if (body.localCount <= MAX_UNMERGED_LOCALS) return null;
+  const { start, codeStart, end } = body;
+  const parameters = body.type.parameters.length;
+  const reader = new BinaryReader(bytes, codeStart, end);
+  const types = localTypes(bytes, body);
+  const ranges = liveRanges(new BinaryReader(bytes, codeStart, end), parameters);
   const { slots, slotTypes } = assignSlots(ranges, (local) => types[local - parameters]!);
 
   const out = new BinaryWriter(end - start).u32(slotTypes.length);

@@ -1,6 +1,7 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import type { CompileCost } from './compile-cost.js';
 import type { ImportKind, ImportModule, ValueType } from './imports.js';
+import { Section, sectionsOf } from './sections.js';
 
 /**
  * Names the transformation that the loader makes: part of every cache key, and checked when an image is restored,
@@ -18,18 +19,15 @@ export interface ModuleMeta {
   memory: { initialPages: number /** 64 KiB each; null: no maximum declared */; maximumPages: number | null };
   /** What the engine needs for each process besides that memory: tables, globals and the like. */
   instanceBytes: number;
-  fuelType: 'i32';
   /** Every mutable global, in index order; `drvs.fuel` is not among them. */
   globals: { export: string; type: ValueType }[];
-  /** `mutable`: the program changes it as it runs, so its entries are part of the image. */
-  tables: { export: string; mutable: boolean }[];
+  /** Containers of 0.5.0 read it. Programs that change a table are refused, so no table is part of an image. */
+  tables: [];
   /** The program may drop data that it has not in memory from the first; when that is not said, it may. */
   hasPassiveData?: boolean;
   /** Of programs that handle signals: the export of the global that is their C stack's pointer, if they have one. */
   stackPointer?: string;
   imports: { module: ImportModule; name: string; kind: ImportKind }[];
-  /** The start function, if any, is called at the head of `_start`; instantiation never runs guest code. */
-  hasStartSection: boolean;
   /** Bytes that a slot of `drvs.stack_memory` should have, its 8-byte header included. */
   stackBytes: number;
   cost: CompileCost;
@@ -65,37 +63,17 @@ export function readMeta(module: Uint8Array): ModuleMeta {
 }
 
 function findMetaSection(module: Uint8Array): string | undefined {
-  const corrupt = () =>
-    new DrvsError('NotWebAssembly', 'The instrumented module is damaged: a section is cut short');
   if (module.length < 8 || module[0] !== 0 || module[1] !== 0x61 || module[2] !== 0x73 || module[3] !== 0x6d)
     throw new DrvsError(
       'NotWebAssembly',
       'This is not a WebAssembly module: it does not begin with "\\0asm"',
     );
-  let at = 8;
-  const u32 = (): number => {
-    let value = 0;
-    for (let shift = 0; shift < 35; shift += 7) {
-      const byte = module[at++];
-      if (byte === undefined) throw corrupt();
-      value += (byte & 0x7f) * 2 ** shift;
-      if (byte < 0x80) return value;
-    }
-    throw corrupt();
-  };
-  const decoder = new TextDecoder();
-  while (at < module.length) {
-    const id = module[at++];
-    const size = u32();
-    const end = at + size;
-    if (end > module.length) throw corrupt();
-    if (id === 0) {
-      const length = u32();
-      if (at + length > end) throw corrupt();
-      if (decoder.decode(module.subarray(at, at + length)) === META_SECTION)
-        return decoder.decode(module.subarray(at + length, end));
-    }
-    at = end;
+  try {
+    for (const [id, content] of sectionsOf(module))
+      if (id === Section.custom && content.name() === META_SECTION)
+        return new TextDecoder().decode(module.subarray(content.at, content.end));
+  } catch {
+    throw new DrvsError('NotWebAssembly', 'The instrumented module is damaged: a section is cut short');
   }
   return undefined;
 }

@@ -1,5 +1,6 @@
 import { BinaryReader, type BinaryWriter, MalformedModule } from './binary.js';
-import { op, requireNumber, UnsupportedInstruction } from './instructions.js';
+import { EMPTY_BLOCK, op, requireNumber, UnsupportedInstruction } from './instructions.js';
+import { sectionsOf } from './sections.js';
 
 /** A module taken apart as far as the loader needs it; ranges are byte offsets into `bytes`. */
 export interface ParsedModule {
@@ -15,7 +16,7 @@ export interface ParsedModule {
   exports: { name: string; kind: number; index: number }[];
   start: number | undefined;
   elements: { raw: Range; functions: number[] }[];
-  bodies: Range[];
+  bodies: Body[];
   dataCount: number | undefined;
   data: Range | undefined;
   dataSegments: number;
@@ -24,6 +25,15 @@ export interface ParsedModule {
 export interface Range {
   start: number;
   end: number;
+}
+
+/** A defined function. Its range begins with the declarations of its locals. */
+export interface Body extends Range {
+  type: FunctionType;
+  /** without the parameters */
+  localCount: number;
+  /** of its first instruction */
+  codeStart: number;
 }
 
 export interface FunctionType {
@@ -68,14 +78,7 @@ export function parseModule(bytes: Uint8Array): ParsedModule {
     data: undefined,
     dataSegments: 0,
   };
-  const reader = new BinaryReader(bytes, 8);
-  while (!reader.isDone) {
-    const id = reader.u8();
-    const size = reader.u32();
-    const start = reader.at;
-    reader.skip(size);
-    readSection(parsed, id, new BinaryReader(bytes, start, reader.at));
-  }
+  for (const [id, content] of sectionsOf(bytes)) readSection(parsed, id, content);
   if (parsed.bodies.length !== parsed.functions.length)
     throw new MalformedModule(
       `${parsed.functions.length} functions are declared, ${parsed.bodies.length} defined`,
@@ -117,12 +120,7 @@ function readSection(parsed: ParsedModule, id: number, reader: BinaryReader): vo
       each(reader, () => readElement(parsed, reader));
       return;
     case 10:
-      each(reader, () => {
-        const size = reader.u32();
-        const start = reader.at;
-        reader.skip(size);
-        parsed.bodies.push({ start, end: reader.at });
-      });
+      each(reader, () => readBody(parsed, reader.sized()));
       return;
     case 11:
       parsed.data = { start: reader.at, end: reader.end };
@@ -163,6 +161,41 @@ function readFunctionType(reader: BinaryReader): FunctionType {
     return types;
   };
   return { parameters: list(), results: list() };
+}
+
+function readBody({ bodies, functions, types }: ParsedModule, reader: BinaryReader): void {
+  const start = reader.at;
+  let localCount = 0;
+  for (let groups = reader.u32(); groups > 0; groups--) {
+    localCount += reader.u32();
+    requireNumber(reader.u8());
+  }
+  bodies.push({
+    start,
+    end: reader.end,
+    type: types[functions[bodies.length]!]!,
+    localCount,
+    codeStart: reader.at,
+  });
+}
+
+/** The type of each local, without the parameters. */
+export function localTypes(bytes: Uint8Array, { start, codeStart }: Body): number[] {
+  const reader = new BinaryReader(bytes, start, codeStart);
+  return Array.from({ length: reader.u32() }, () => new Array<number>(reader.u32()).fill(reader.u8())).flat();
+}
+
+/** @param blockType the immediate of a `block`, `loop` or `if` */
+export function typeOfBlock({ types }: ParsedModule, blockType: number): FunctionType {
+  if (blockType >= 256) return types[blockType - 256]!;
+  return { parameters: [], results: blockType === EMPTY_BLOCK ? [] : [blockType] };
+}
+
+/** @returns the index of the type, which is added if it is new */
+export function findType(types: FunctionType[], parameters: number[], results: number[]): number {
+  const same = (a: number[], b: number[]) => a.length === b.length && a.every((type, i) => type === b[i]);
+  const found = types.findIndex((t) => same(t.parameters, parameters) && same(t.results, results));
+  return found >= 0 ? found : types.push({ parameters, results }) - 1;
 }
 
 /** @param index in the function space: imports first */

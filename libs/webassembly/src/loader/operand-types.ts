@@ -1,3 +1,4 @@
+import { type ValueType } from './imports.js';
 import { bulkOp, type Instruction, op } from './instructions.js';
 
 /** The binary form of the number types. */
@@ -6,6 +7,14 @@ export const I64 = 0x7e;
 export const F32 = 0x7d;
 export const F64 = 0x7c;
 export const V128 = 0x7b;
+
+export const TYPE_NAMES: Readonly<Record<number, ValueType | 'v128'>> = {
+  [I32]: 'i32',
+  [I64]: 'i64',
+  [F32]: 'f32',
+  [F64]: 'f64',
+  [V128]: 'v128',
+};
 
 /** The instruction that gives a zero of each type. */
 export const ZEROS: Readonly<Record<number, Uint8Array>> = {

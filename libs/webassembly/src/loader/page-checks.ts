@@ -7,13 +7,14 @@ import {
   HAS_MEMORY_INDEX,
   hasMemoryArgument,
   Instruction,
+  isBulkWrite,
   op,
 } from './instructions.js';
-import { parseModule, type Range, writeType } from './module.js';
+import { type Body, parseModule, writeType } from './module.js';
 import { F32, F64, I32, I64, V128 } from './operand-types.js';
 import { changeSections, extended, Section } from './sections.js';
 import { importSharedMemory, MAX_PAGES, PAGE_BYTES } from './shared-memory.js';
-import { GUEST, skipLocals } from './unwinding.js';
+import { GUEST } from './unwinding.js';
 
 /**
  * Page faults in software, for a process that runs while its memory arrives (post-copy). Every instruction that touches
@@ -81,20 +82,17 @@ export function withPageChecks(shared: Uint8Array): Uint8Array {
   });
 }
 
-function checkedBody(bytes: Uint8Array, { start, end }: Range, firstCheck: number): BinaryWriter {
-  const reader = new BinaryReader(bytes, start, end);
-  skipLocals(reader);
+function checkedBody(bytes: Uint8Array, { start, codeStart, end }: Body, firstCheck: number): BinaryWriter {
+  const reader = new BinaryReader(bytes, codeStart, end);
   const out = new BinaryWriter(2 * (end - start)).raw(bytes, start, reader.at);
   const instruction = new Instruction();
   while (!reader.isDone) {
     decode(reader, instruction);
-    const { code, sub } = instruction;
     if (hasMemoryArgument(instruction) && instruction.memory === GUEST) {
       out.u8(op.i32Const).s32(instruction.offset);
       out.u8(op.call).u32(firstCheck + OPERANDS.indexOf(operandOf(instruction)));
-    } else if (code === op.bulk && sub === bulkOp.memoryCopy) out.u8(op.call).u32(firstCheck + CHECK_COPY);
-    else if (code === op.bulk && (sub === bulkOp.memoryFill || sub === bulkOp.memoryInit))
-      out.u8(op.call).u32(firstCheck + CHECK_FILL);
+    } else if (isBulkWrite(instruction))
+      out.u8(op.call).u32(firstCheck + (instruction.sub === bulkOp.memoryCopy ? CHECK_COPY : CHECK_FILL));
     out.raw(bytes, instruction.start, instruction.end);
   }
   return out;

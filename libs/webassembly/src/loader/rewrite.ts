@@ -1,26 +1,18 @@
 import { BinaryReader, BinaryWriter } from './binary.js';
-import { type BranchHints, writeBranchHints } from './branch-hints.js';
+import { type BranchHints, branchHintsSection } from './branch-hints.js';
 import { buildCallGraph } from './call-graph.js';
-import { DRVS_MODULE, FUEL, MEMORY_GROW, SAFEPOINT, TABLE } from './imports.js';
+import { DRVS_MODULE, FUEL, MEMORY_GROW, SAFEPOINT, TABLE, type ValueType } from './imports.js';
 import { op } from './instructions.js';
-import { external, type FunctionType, type ParsedModule, type Range, writeType } from './module.js';
+import { type ModuleMeta } from './meta.js';
+import { external, findType, type ParsedModule, type Range, skipConstant, writeType } from './module.js';
+import { TYPE_NAMES } from './operand-types.js';
 import { type SafePointContext, writeBody } from './safe-points.js';
 import { thunkOf } from './tail-calls.js';
-import { skipLocals } from './unwinding.js';
 
-export interface Rewritten {
-  bytes: Uint8Array;
-  globals: { export: string; type: 'i32' | 'i64' | 'f32' | 'f64' }[];
-  stackPointer?: string;
-  hasPassiveData: boolean;
-}
-
-const NUMBER_TYPES: Readonly<Record<number, 'i32' | 'i64' | 'f32' | 'f64'>> = {
-  127: 'i32',
-  126: 'i64',
-  125: 'f32',
-  124: 'f64',
-};
+export type Rewritten = { bytes: Uint8Array } & Pick<
+  ModuleMeta,
+  'globals' | 'stackPointer' | 'hasPassiveData'
+>;
 
 /**
  * Writes the module anew: with `drvs.safepoint` and `drvs.memory_grow` imported, the fuel global added, everything
@@ -31,14 +23,13 @@ export function rewriteModule(module: ParsedModule, isImmediate: (index: number)
   const imported = module.importedFunctions.length;
   const added = 2;
   const renumber = (index: number): number => (index < imported ? index : index + added);
-  const types = new TypeTable(module.types);
-  const safePointType = types.find([], []);
-  const growType = types.find([0x7f], [0x7f]);
+  const types = [...module.types];
+  const safePointType = findType(types, [], []);
+  const growType = findType(types, [0x7f], [0x7f]);
   const startExport = module.exports.find((e) => e.name === '_start' && e.kind === external.function)!;
 
   const graph = buildCallGraph(
     module,
-    module.bodies.map((body) => codeStart(module, body)),
     module.start === undefined ? [startExport.index] : [startExport.index, module.start],
   );
   const context: SafePointContext = {
@@ -49,7 +40,7 @@ export function rewriteModule(module: ParsedModule, isImmediate: (index: number)
     memoryGrowFunction: imported + 1,
     renumber,
     isImmediate,
-    resultType: (results) => types.find([], results),
+    resultType: (results) => findType(types, [], results),
     indirectDistances: new Map(),
     distances: new Int32Array(imported + module.functions.length).fill(-1),
     charges: new Int32Array(imported + module.functions.length).fill(-1),
@@ -82,43 +73,28 @@ export function rewriteModule(module: ParsedModule, isImmediate: (index: number)
   const tableEntry = (index: number): number => thunks.get(index) ?? renumber(index);
 
   const globals = module.globals.flatMap(({ isMutable, type }, index) =>
-    isMutable ? [{ export: `drvs.g${index}`, type: NUMBER_TYPES[type]!, index }] : [],
+    isMutable ? [{ export: `drvs.g${index}`, type: TYPE_NAMES[type] as ValueType, index }] : [],
   );
   const out = new BinaryWriter(module.bytes.length * 2);
   out.raw(Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0));
   const section = (id: number, content: BinaryWriter): BinaryWriter => out.u8(id).sized(content);
-
-  section(1, types.write());
+  const list = <T>(id: number, items: readonly T[], write: (writer: BinaryWriter, item: T) => void): void => {
+    if (items.length > 0) section(id, writeList(items, write));
+  };
+  list(1, types, writeType);
   section(2, writeImports(module, safePointType, growType));
-  section(
-    3,
-    writeList(functionTypes, (w, type) => w.u32(type)),
-  );
-  if (module.tables.length > 0)
-    section(
-      4,
-      writeList(module.tables, (w, table) => w.raw(module.bytes, table.raw.start, table.raw.end)),
-    );
-  section(
-    5,
-    writeList(module.memories, (w, { minimum, maximum }) => {
-      w.u8(maximum === undefined ? 0 : 1).u32(minimum);
-      if (maximum !== undefined) w.u32(maximum);
-    }),
-  );
+  list(3, functionTypes, (w, type) => w.u32(type));
+  list(4, module.tables, (w, table) => w.raw(module.bytes, table.raw.start, table.raw.end));
+  list(5, module.memories, (w, { minimum, maximum }) => {
+    w.u8(maximum === undefined ? 0 : 1).u32(minimum);
+    if (maximum !== undefined) w.u32(maximum);
+  });
   section(6, writeGlobals(module));
   section(7, writeExports(module, startFunction, renumber, globals));
-  if (module.elements.length > 0)
-    section(
-      9,
-      writeList(module.elements, (w, segment) => writeElement(w, module, segment.raw, tableEntry)),
-    );
+  list(9, module.elements, (w, segment) => writeElement(w, module, segment.raw, tableEntry));
   if (module.dataCount !== undefined) section(12, new BinaryWriter().u32(module.dataCount));
-  writeBranchHints(out, hints);
-  section(
-    10,
-    writeList(bodies, (w, body) => w.sized(body)),
-  );
+  out.raw(branchHintsSection(hints));
+  list(10, bodies, (w, body) => w.sized(body));
   if (module.data !== undefined)
     section(11, new BinaryWriter().raw(module.bytes, module.data.start, module.data.end));
   return {
@@ -157,35 +133,11 @@ function movesStackPointer(module: ParsedModule): boolean {
   const [first] = module.globals;
   if (first === undefined || !first.isMutable || first.type !== 0x7f) return false;
   return module.bodies.some((body) => {
-    const code = new BinaryReader(module.bytes, codeStart(module, body), body.end);
+    const code = new BinaryReader(module.bytes, body.codeStart, body.end);
     if (code.u8() !== op.globalGet || code.u32() !== 0 || code.u8() !== op.i32Const) return false;
     code.skipLeb();
     return code.u8() === op.i32Sub;
   });
-}
-
-function codeStart(module: ParsedModule, body: Range): number {
-  const reader = new BinaryReader(module.bytes, body.start, body.end);
-  skipLocals(reader);
-  return reader.at;
-}
-
-class TypeTable {
-  private readonly types: FunctionType[];
-
-  constructor(types: readonly FunctionType[]) {
-    this.types = [...types];
-  }
-
-  find(parameters: number[], results: number[]): number {
-    const same = (a: number[], b: number[]) => a.length === b.length && a.every((type, i) => type === b[i]);
-    const found = this.types.findIndex((t) => same(t.parameters, parameters) && same(t.results, results));
-    return found >= 0 ? found : this.types.push({ parameters, results }) - 1;
-  }
-
-  write(): BinaryWriter {
-    return writeList(this.types, writeType);
-  }
 }
 
 function writeList<T>(items: readonly T[], write: (writer: BinaryWriter, item: T) => void): BinaryWriter {
@@ -258,22 +210,11 @@ function writeElement(
 }
 
 function copyConstant(reader: BinaryReader, writer: BinaryWriter, renumber: (index: number) => number): void {
-  for (;;) {
-    const start = reader.at;
-    const code = reader.u8();
-    if (code === op.refFunc) {
-      writer.u8(code).u32(renumber(reader.u32()));
-      continue;
-    }
-    if (code === op.i32Const || code === op.i64Const || code === op.refNull) reader.skipLeb();
-    else if (code === op.globalGet) reader.u32();
-    else if (code === op.f32Const) reader.skip(4);
-    else if (code === op.f64Const) reader.skip(8);
-    else if (code === op.simd) {
-      reader.u32();
-      reader.skip(16);
-    }
-    writer.raw(reader.bytes, start, reader.at);
-    if (code === op.end) return;
-  }
+  const start = reader.at;
+  let referred: number | undefined;
+  skipConstant(reader, (index) => {
+    referred = index;
+  });
+  if (referred === undefined) writer.raw(reader.bytes, start, reader.at);
+  else writer.u8(op.refFunc).u32(renumber(referred)).u8(op.end);
 }

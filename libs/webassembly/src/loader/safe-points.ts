@@ -1,7 +1,8 @@
 import { BinaryReader, BinaryWriter, MalformedModule } from './binary.js';
 import type { CallGraph } from './call-graph.js';
-import { bulkOp, decode, EMPTY_BLOCK, Instruction, op, writeBlockTypeBytes } from './instructions.js';
-import type { FunctionType, ParsedModule } from './module.js';
+import { bulkOp, decode, EMPTY_BLOCK, Instruction, isBulkWrite, op, writeBlockType } from './instructions.js';
+import { type FunctionType, type ParsedModule, typeOfBlock } from './module.js';
+import { extended } from './sections.js';
 
 /**
  * Puts safe points into functions: places where the fuel is counted down and, when it has run out, `drvs.safepoint`
@@ -120,31 +121,23 @@ class BodyWriter {
     private readonly index: number,
   ) {
     const { module } = context;
-    const defined = index - module.importedFunctions.length;
-    const body = module.bodies[defined]!;
-    this.type = module.types[module.functions[defined]!]!;
-    this.reader = new BinaryReader(module.bytes, body.start, body.end);
+    const body = module.bodies[index - module.importedFunctions.length]!;
+    this.type = body.type;
+    this.reader = new BinaryReader(module.bytes, body.codeStart, body.end);
     this.out = new BinaryWriter((body.end - body.start) * 2 + 64);
 
-    const groups = this.reader.u32();
-    let locals = this.type.parameters.length;
-    const start = this.reader.at;
-    for (let i = 0; i < groups; i++) {
-      locals += this.reader.u32();
-      this.reader.u8();
-    }
-    this.plans = surveyLoops(context, index, this.reader.at, body.end);
+    this.plans = surveyLoops(context, index, body.codeStart, body.end);
     this.usesCounter = this.plans.length > 0;
-    this.counterLocal = locals;
-    this.scratchLocal = locals + 1;
-    this.out.u32(groups + 1).raw(module.bytes, start, this.reader.at);
-    this.out.u32(2).u8(0x7f);
+    this.counterLocal = body.type.parameters.length + body.localCount;
+    this.scratchLocal = this.counterLocal + 1;
+    const locals = extended(new BinaryReader(module.bytes, body.start, body.codeStart), 1);
+    this.out.raw(locals.u32(2).u8(0x7f).result());
   }
 
   write(): WrittenBody {
     const { out, reader, instruction } = this;
     // With a counter, branches to the function's end go to a block of ours, after which the rounds are accounted for.
-    if (this.usesCounter) out.u8(op.block).raw(Uint8Array.from(writeBlockTypeBytes(this.resultBlockType())));
+    if (this.usesCounter) writeBlockType(out.u8(op.block), this.resultBlockType());
     this.frames.push({ kind: op.block, isExitForm: false, elseState: undefined, merged: undefined });
     let loop = 0;
     while (!reader.isDone) {
@@ -254,7 +247,7 @@ class BodyWriter {
    */
   private openLoop(plan: LoopPlan): void {
     const { out } = this;
-    const blockType = Uint8Array.from(writeBlockTypeBytes(this.instruction.immediate));
+    const blockType = this.instruction.immediate;
     this.spend((ROUNDS_PER_CHECK / plan.weight) * Math.min(plan.instructions, STRAIGHT_LIMIT), 0);
     if (this.state !== undefined) this.state.isDirty = true;
     if (!plan.isExitForm) {
@@ -270,10 +263,10 @@ class BodyWriter {
     }
     this.exitFrame = this.frames.length;
     this.open(op.loop, true);
-    out.u8(op.block).raw(blockType);
+    writeBlockType(out.u8(op.block), blockType);
     out.u8(op.loop).u8(EMPTY_BLOCK);
     out.u8(op.block).u8(EMPTY_BLOCK);
-    out.u8(op.loop).raw(blockType);
+    writeBlockType(out.u8(op.loop), blockType);
     this.writeCount(plan.weight);
     this.unlikely.push(out.length);
     out.u8(op.brIf).u32(1);
@@ -380,7 +373,7 @@ class BodyWriter {
     const { sub } = this.instruction;
     // A dropped segment only frees memory; kept, it makes the image independent of what was dropped.
     if (sub === bulkOp.dataDrop || sub === bulkOp.elemDrop) return;
-    if (isCopy(sub) && !(length >= 0 && length <= BULK_FREE_BYTES)) {
+    if (isBulkWrite(this.instruction) && !(length >= 0 && length <= BULK_FREE_BYTES)) {
       out.u8(op.localTee).u32(this.scratchLocal);
       out.u8(op.globalGet).u32(this.context.fuelGlobal);
       out.u8(op.localGet).u32(this.scratchLocal).u8(op.i32Const).s32(BULK_BYTES_PER_UNIT_LOG2).u8(op.i32ShrU);
@@ -471,9 +464,6 @@ function merge(frame: Frame, state: State): void {
   }
 }
 
-const isCopy = (sub: number): boolean =>
-  sub === bulkOp.memoryCopy || sub === bulkOp.memoryFill || sub === bulkOp.memoryInit;
-
 function distanceOf(context: SafePointContext, callee: number): number {
   if (callee < context.module.importedFunctions.length) return COST_CALL_OUT;
   const distance = context.distances[callee]!;
@@ -514,7 +504,8 @@ function surveyLoops(context: SafePointContext, index: number, start: number, en
       case op.loop: {
         if (inner !== undefined) inner.isExitForm = false; // and so are those around it, since it was opened
         open.push({ isLoop: true, outer: inner });
-        inner = { isExitForm: !hasParameters(module, instruction.immediate), weight: 1, instructions: 0 };
+        const { parameters } = typeOfBlock(module, instruction.immediate);
+        inner = { isExitForm: parameters.length === 0, weight: 1, instructions: 0 };
         plans.push(inner);
         break;
       }
@@ -533,7 +524,11 @@ function surveyLoops(context: SafePointContext, index: number, start: number, en
         constant = instruction.immediate;
         break;
       case op.bulk:
-        if (isCopy(instruction.sub) && inner !== undefined && !(previous >= 0 && previous <= BULK_FREE_BYTES))
+        if (
+          isBulkWrite(instruction) &&
+          inner !== undefined &&
+          !(previous >= 0 && previous <= BULK_FREE_BYTES)
+        )
           inner.isExitForm = false;
         break;
     }
@@ -549,6 +544,3 @@ function surveyLoops(context: SafePointContext, index: number, start: number, en
   }
   return plans;
 }
-
-const hasParameters = (module: ParsedModule, blockType: number): boolean =>
-  blockType >= 256 && (module.types[blockType - 256]?.parameters.length ?? 0) > 0;

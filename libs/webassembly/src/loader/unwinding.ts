@@ -1,5 +1,5 @@
 import { BinaryReader, BinaryWriter, MalformedModule } from './binary.js';
-import { type BranchHints, readBranchHints, writeBranchHints } from './branch-hints.js';
+import { type BranchHints, branchHintsSection, readBranchHints } from './branch-hints.js';
 import { DRVS_MODULE, STACK_MEMORY } from './imports.js';
 import {
   bulkOp,
@@ -8,20 +8,25 @@ import {
   HAS_MEMORY_INDEX,
   hasMemoryArgument,
   Instruction,
+  isBulkWrite,
   op,
   UnsupportedInstruction,
 } from './instructions.js';
 import { liveAtSites } from './liveness.js';
 import {
+  type Body,
   external,
-  type FunctionType,
+  findType,
+  localTypes,
   type ParsedModule,
   parseModule,
+  skipConstant,
+  typeOfBlock,
   typeOfFunction,
   writeType,
 } from './module.js';
 import { F32, F64, I32, I64, simpleEffect, V128, ZEROS } from './operand-types.js';
-import { extended } from './sections.js';
+import { changeSections, extended, insertBeforeCode, Section } from './sections.js';
 import { type Dispatcher, makeDispatchers } from './tail-calls.js';
 
 /**
@@ -101,9 +106,10 @@ class ModuleWriter {
 
   write(): Uint8Array {
     const { module } = this;
-    const out = new BinaryWriter(module.bytes.length * 3).raw(module.bytes, 0, 8);
-    const bodies = module.bodies.map((_, i) =>
-      this.mayUnwind[this.imported + i] === 1 ? new FunctionWriter(this, i).write() : copyBody(module, i),
+    const bodies = module.bodies.map((body, i) =>
+      this.mayUnwind[this.imported + i] === 1
+        ? new FunctionWriter(this, i).write()
+        : copyBody(module.bytes, body),
     );
     const types = [...module.types];
     const voidType = findType(types, [], []);
@@ -130,43 +136,24 @@ class ModuleWriter {
       addedTypes.push(type);
       bodies.push(body);
     }
-    const reader = new BinaryReader(module.bytes, 8);
-    while (!reader.isDone) {
-      const start = reader.at;
-      const id = reader.u8();
-      const size = reader.u32();
-      const content = new BinaryReader(module.bytes, reader.at, reader.at + size);
-      reader.skip(size);
-      const append = (count: number, items: BinaryWriter): void => {
-        out.u8(id).sized(extended(content, count).raw(items.result()));
-      };
-      if (id === 1) out.u8(1).sized(types.reduce(writeType, new BinaryWriter().u32(types.length)));
-      else if (id === 2) out.u8(2).sized(withStackMemory(content));
-      else if (id === 3)
-        append(
-          addedTypes.length,
-          addedTypes.reduce((w, type) => w.u32(type), new BinaryWriter()),
-        );
-      else if (id === 6) {
-        const zero = [I32, 1, op.i32Const, 0, op.end];
-        append(2, new BinaryWriter().raw(Uint8Array.from([...zero, ...zero])));
-      } else if (id === 7)
-        out.u8(7).sized(
-          this.exports(
-            content,
-            api.map(([name]) => name),
-            first,
-          ),
-        );
-      else if (id === 10) {
-        writeBranchHints(out, this.newHints);
-        const section = new BinaryWriter(module.bytes.length * 2).u32(bodies.length);
-        for (const body of bodies) section.sized(body);
-        out.u8(10).sized(section);
-      } else if (id === 11) out.u8(11).sized(withGuestMemory(content));
-      else if (id !== 0) out.raw(module.bytes, start, reader.at);
-    }
-    return out.result();
+    const zeroGlobal = Uint8Array.of(I32, 1, op.i32Const, 0, op.end);
+    const names = api.map(([name]) => name);
+    const changed = changeSections(module.bytes, {
+      [Section.custom]: () => null,
+      [Section.type]: () => types.reduce(writeType, new BinaryWriter().u32(types.length)),
+      [Section.import]: withStackMemory,
+      [Section.function]: (content) =>
+        addedTypes.reduce((out, type) => out.u32(type), extended(content, addedTypes.length)),
+      [Section.global]: (content) => extended(content, 2).raw(zeroGlobal).raw(zeroGlobal),
+      [Section.export]: (content) => this.exports(content, names, first),
+      [Section.code]: () =>
+        bodies.reduce(
+          (out, body) => out.sized(body),
+          new BinaryWriter(module.bytes.length * 2).u32(bodies.length),
+        ),
+      [Section.data]: withGuestMemory,
+    });
+    return insertBeforeCode(changed, branchHintsSection(this.newHints));
   }
 
   functionIndex(defined: number): number {
@@ -230,8 +217,7 @@ function findUnwindable(
     if (isBlocking(from, name)) mark(i);
   const instruction = new Instruction();
   for (const [i, body] of module.bodies.entries()) {
-    const reader = new BinaryReader(module.bytes, body.start, body.end);
-    skipLocals(reader);
+    const reader = new BinaryReader(module.bytes, body.codeStart, body.end);
     while (!reader.isDone) {
       decode(reader, instruction);
       if (instruction.code === op.call) callers[instruction.immediate]!.push(imported + i);
@@ -249,19 +235,6 @@ function findUnwindable(
   return { mayUnwind: found, tailTargets };
 }
 
-export function skipLocals(reader: BinaryReader): void {
-  for (let groups = reader.u32(); groups > 0; groups--) {
-    reader.u32();
-    reader.u8();
-  }
-}
-
-function findType(types: FunctionType[], parameters: number[], results: number[]): number {
-  const same = (a: number[], b: number[]) => a.length === b.length && a.every((type, i) => type === b[i]);
-  const found = types.findIndex((t) => same(t.parameters, parameters) && same(t.results, results));
-  return found >= 0 ? found : types.push({ parameters, results }) - 1;
-}
-
 function withStackMemory(content: BinaryReader): BinaryWriter {
   const count = content.u32();
   const out = new BinaryWriter(1024).u32(count + 1);
@@ -273,7 +246,6 @@ function withStackMemory(content: BinaryReader): BinaryWriter {
 function withGuestMemory(content: BinaryReader): BinaryWriter {
   const count = content.u32();
   const out = new BinaryWriter(content.end - content.at + 16 * count).u32(count);
-  const instruction = new Instruction();
   for (let i = 0; i < count; i++) {
     const kind = content.u32();
     if (kind === 2) content.u32();
@@ -281,8 +253,7 @@ function withGuestMemory(content: BinaryReader): BinaryWriter {
     if (kind !== 1) {
       out.u32(GUEST);
       const start = content.at;
-      do decode(content, instruction);
-      while (instruction.code !== op.end);
+      skipConstant(content);
       out.raw(content.bytes, start, content.at);
     }
     const length = content.u32();
@@ -294,59 +265,32 @@ function withGuestMemory(content: BinaryReader): BinaryWriter {
 /** An instruction that names the guest's memory, now with index 1; everything else as it was. */
 function copyInstruction(out: BinaryWriter, bytes: Uint8Array, instruction: Instruction): void {
   const { code, sub, start, end } = instruction;
-  if (code >= 0x28 && code <= 0x3e) {
-    copyMemoryArgument(out.u8(code), bytes, start + 1, end);
-    return;
-  }
-  if (code === 0x3f || code === op.memoryGrow) {
-    out.u8(code).u32(GUEST);
-    return;
-  }
-  if (code === op.bulk) {
-    if (sub === bulkOp.memoryCopy) {
-      out.u8(code).u32(sub).u32(GUEST).u32(GUEST);
-      return;
-    }
-    if (sub === bulkOp.memoryFill) {
-      out.u8(code).u32(sub).u32(GUEST);
-      return;
-    }
-    if (sub === bulkOp.memoryInit) {
-      const reader = new BinaryReader(bytes, start + 1, end);
-      reader.u32();
-      out.u8(code).u32(sub).u32(reader.u32()).u32(GUEST);
-      return;
-    }
-  }
-  if (code === op.simd && hasMemoryArgument(instruction)) {
+  if (hasMemoryArgument(instruction)) {
     const reader = new BinaryReader(bytes, start + 1, end);
-    reader.u32();
-    copyMemoryArgument(out.u8(code).u32(sub), bytes, reader.at, end);
-    return;
-  }
-  out.raw(bytes, start, end);
+    out.u8(code);
+    if (code === op.simd) out.u32(reader.u32());
+    const flags = reader.u32();
+    if ((flags & HAS_MEMORY_INDEX) !== 0) reader.u32();
+    out
+      .u32(flags | HAS_MEMORY_INDEX)
+      .u32(GUEST)
+      .raw(bytes, reader.at, end);
+  } else if (code === 0x3f || code === op.memoryGrow) out.u8(code).u32(GUEST);
+  else if (isBulkWrite(instruction)) {
+    out.u8(code).u32(sub);
+    if (sub === bulkOp.memoryInit) out.u32(instruction.immediate);
+    if (sub === bulkOp.memoryCopy) out.u32(GUEST);
+    out.u32(GUEST);
+  } else out.raw(bytes, start, end);
 }
 
-function copyMemoryArgument(out: BinaryWriter, bytes: Uint8Array, at: number, end: number): void {
-  const reader = new BinaryReader(bytes, at, end);
-  const flags = reader.u32();
-  if ((flags & HAS_MEMORY_INDEX) !== 0) reader.u32();
-  out
-    .u32(flags | HAS_MEMORY_INDEX)
-    .u32(GUEST)
-    .raw(bytes, reader.at, end);
-}
-
-function copyBody(module: ParsedModule, index: number): BinaryWriter {
-  const { start, end } = module.bodies[index]!;
-  const reader = new BinaryReader(module.bytes, start, end);
+function copyBody(bytes: Uint8Array, { start, codeStart, end }: Body): BinaryWriter {
+  const reader = new BinaryReader(bytes, codeStart, end);
   const instruction = new Instruction();
-  const out = new BinaryWriter((end - start) * 2);
-  skipLocals(reader);
-  out.raw(module.bytes, start, reader.at);
+  const out = new BinaryWriter((end - start) * 2).raw(bytes, start, codeStart);
   while (!reader.isDone) {
     decode(reader, instruction);
-    copyInstruction(out, module.bytes, instruction);
+    copyInstruction(out, bytes, instruction);
   }
   return out;
 }
@@ -366,8 +310,6 @@ interface Frame {
   /** labels that are open in what is written, before this construct's own */
   label: number;
   sequence: Sequence;
-  /** the next point of `sequence` */
-  point: number;
   /** it holds sites */
   isPoint: boolean;
   /** nothing reaches the present place; code is passed over until the construct's `else` or `end` */
@@ -376,10 +318,8 @@ interface Frame {
 
 class FunctionWriter {
   private readonly module: ParsedModule;
-  private readonly type: FunctionType;
+  private readonly body: Body;
   private readonly reader: BinaryReader;
-  private readonly codeStart: number;
-  private readonly bodyStart: number;
   /** offsets in the body that is read, and in `code` */
   private readonly unlikely: Set<number>;
   private readonly newUnlikely: number[] = [];
@@ -416,18 +356,11 @@ class FunctionWriter {
   ) {
     this.module = writer.module;
     const body = this.module.bodies[index]!;
-    this.type = this.module.types[this.module.functions[index]!]!;
-    this.reader = new BinaryReader(this.module.bytes, body.start, body.end);
-    this.dispatcher = writer.dispatchers.get(this.type.results.join());
-    this.bodyStart = body.start;
+    this.body = body;
+    this.reader = new BinaryReader(this.module.bytes, body.codeStart, body.end);
+    this.dispatcher = writer.dispatchers.get(this.body.type.results.join());
     this.unlikely = new Set(writer.hints.get(writer.functionIndex(index)));
-    this.locals = [...this.type.parameters];
-    for (let groups = this.reader.u32(); groups > 0; groups--) {
-      const count = this.reader.u32();
-      const type = this.reader.u8();
-      for (let i = 0; i < count; i++) this.locals.push(type);
-    }
-    this.codeStart = this.reader.at;
+    this.locals = [...body.type.parameters, ...localTypes(this.module.bytes, body)];
     this.code = new BinaryWriter((body.end - body.start) * 3 + 64);
     this.ownLocals = this.locals.length;
     this.resumeLocal = this.addLocal(I32);
@@ -439,7 +372,7 @@ class FunctionWriter {
     this.survey();
     this.code.u8(op.block).u8(EMPTY_BLOCK); // $unwind, label 1; the function's own label is 0
     this.labels = 2;
-    const frame = this.openFrame(op.block, [], this.type.results, true);
+    const frame = this.openFrame(op.block, [], this.body.type.results, true);
     frame.label = 0;
     this.writeHead(frame);
     while (this.frames.length > 0) {
@@ -468,7 +401,7 @@ class FunctionWriter {
 
   /** First pass: numbers the sites and finds each sequence's points, in the order in which sequences begin. */
   private survey(): void {
-    const reader = new BinaryReader(this.module.bytes, this.codeStart, this.reader.end);
+    const reader = new BinaryReader(this.module.bytes, this.body.codeStart, this.reader.end);
     const instruction = this.instruction;
     const { sequences, holdsSites } = this;
     sequences.push({ points: [] });
@@ -628,7 +561,6 @@ class FunctionWriter {
       height: this.stack.length - parameters.length,
       label: this.labels,
       sequence: this.sequences[this.nextSequence++]!,
-      point: 0,
       isPoint,
       isDead: false,
     };
@@ -636,22 +568,16 @@ class FunctionWriter {
     return frame;
   }
 
-  private blockType(): FunctionType {
-    const type = this.instruction.immediate;
-    if (type === EMPTY_BLOCK) return { parameters: [], results: [] };
-    return type < 256 ? { parameters: [], results: [type] } : this.module.types[type - 256]!;
-  }
-
   private openConstruct(outer: Frame): void {
     const { code, instruction, module } = this;
     const kind = instruction.code;
-    const { parameters, results } = this.blockType();
+    const { parameters, results } = typeOfBlock(module, instruction.immediate);
     const isPoint = this.holdsSites[this.nextConstruct++]!;
     if (kind === op.if) this.pop(1);
     if (isPoint) {
       if (kind === op.if) code.u8(op.localSet).u32(this.condition());
       this.spillFrame(outer);
-      this.reachPoint(outer);
+      this.reachPoint();
       this.reloadFrame(outer);
       if (kind === op.if) code.u8(op.localGet).u32(this.condition());
     }
@@ -666,7 +592,6 @@ class FunctionWriter {
   private turnToElse(frame: Frame): void {
     this.code.u8(op.else);
     frame.sequence = this.sequences[this.nextSequence++]!;
-    frame.point = 0;
     frame.isDead = false;
     this.stack.length = frame.height;
     this.stack.push(...frame.parameters);
@@ -714,10 +639,9 @@ class FunctionWriter {
   }
 
   /** The next point of resumption begins here; the operands of the frame must have been spilled. */
-  private reachPoint(frame: Frame): void {
+  private reachPoint(): void {
     this.code.u8(op.end);
     this.labels--;
-    frame.point++;
   }
 
   private call(frame: Frame): void {
@@ -735,7 +659,7 @@ class FunctionWriter {
       return;
     }
     this.spillFrame(frame);
-    this.reachPoint(frame);
+    this.reachPoint();
     const below = stack.length - operands;
     // A function takes its parameters from its own frame when it is resumed; an import is called anew with them.
     const isResumedByItself = !isIndirect && !writer.isImport(instruction.immediate);
@@ -760,7 +684,7 @@ class FunctionWriter {
   }
 
   private keepHint(): void {
-    if (this.unlikely.has(this.instruction.start - this.bodyStart)) this.newUnlikely.push(this.code.length);
+    if (this.unlikely.has(this.instruction.start - this.body.start)) this.newUnlikely.push(this.code.length);
   }
 
   private spillFrame(frame: Frame): void {
@@ -809,7 +733,7 @@ class FunctionWriter {
 
   private writeLocals(out: BinaryWriter): void {
     const groups: { type: number; count: number }[] = [];
-    for (const type of this.locals.slice(this.type.parameters.length)) {
+    for (const type of this.locals.slice(this.body.type.parameters.length)) {
       const last = groups[groups.length - 1];
       if (last?.type === type) last.count++;
       else groups.push({ type, count: 1 });
@@ -822,7 +746,7 @@ class FunctionWriter {
   private savedLocals(): { local: number; type: number; offset: number }[] {
     const isLive = liveAtSites(
       this.module.bytes,
-      this.codeStart,
+      this.body.codeStart,
       this.reader.end,
       this.ownLocals,
       (instruction) => this.writer.isSite(instruction),
@@ -903,7 +827,7 @@ class FunctionWriter {
       .s32(size)
       .u8(op.i32Add);
     writeAccess(out, STORES[I32]!, 0);
-    for (const type of this.type.results) out.raw(ZEROS[type]!);
+    for (const type of this.body.type.results) out.raw(ZEROS[type]!);
     out.u8(op.end);
   }
 }

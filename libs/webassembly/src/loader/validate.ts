@@ -1,8 +1,9 @@
 import { DrvsError, type Localizable, msg } from '@drvs/contracts';
-import { BinaryReader, MalformedModule } from './binary.js';
-import { FUEL, IMPORT_MODULES, type KnownImport, knownImport } from './imports.js';
-import { requireNumber, UnsupportedInstruction } from './instructions.js';
+import { MalformedModule } from './binary.js';
+import { IMPORT_MODULES, type KnownImport, knownImport } from './imports.js';
+import { UnsupportedInstruction } from './instructions.js';
 import { external, type FunctionType, type ParsedModule, parseModule, typeOfFunction } from './module.js';
+import { TYPE_NAMES } from './operand-types.js';
 
 /** Larger programs would keep the instrumentation busy for minutes; a C or Rust program has a tenth of it. */
 export const MAXIMUM_MODULE_BYTES = 32 * 1024 * 1024;
@@ -11,13 +12,6 @@ export const MAXIMUM_FUNCTIONS = 100_000;
 export const MAXIMUM_FUNCTION_BYTES = 2 * 1024 * 1024;
 export const MAXIMUM_LOCALS = 20_000;
 
-const TYPE_NAMES: Readonly<Record<number, string>> = {
-  127: 'i32',
-  126: 'i64',
-  125: 'f32',
-  124: 'f64',
-  123: 'v128',
-};
 const TARGET_HINT =
   'Compile for WASI preview 1 (C: clang --target=wasm32-wasi; Rust: wasm32-wasip1; Go: tinygo -target=wasip1).';
 
@@ -45,11 +39,7 @@ export function validate(bytes: Uint8Array): ValidatedModule {
   } catch (error) {
     throw refusal(error);
   }
-  try {
-    checkSizes(parsed);
-  } catch (error) {
-    throw refusal(error);
-  }
+  checkSizes(parsed);
   const imports = checkImports(parsed);
   checkMemory(parsed);
   checkExports(parsed);
@@ -128,19 +118,13 @@ function checkSizes(parsed: ParsedModule): void {
       `The program's tables have ${entries} entries; at most ${MAXIMUM_FUNCTIONS} are allowed`,
       'Let the linker choose the size of the table: one entry for each function whose address is taken.',
     );
-  for (const [i, { start, end }] of parsed.bodies.entries()) {
+  for (const [i, { start, end, localCount: locals }] of parsed.bodies.entries()) {
     const index = i + parsed.importedFunctions.length;
     if (end - start > MAXIMUM_FUNCTION_BYTES)
       throw unsupported(
         `Function ${index} has ${end - start} bytes; at most ${MAXIMUM_FUNCTION_BYTES} are allowed`,
         'Split the function, or compile with less inlining (-Os).',
       );
-    const reader = new BinaryReader(parsed.bytes, start, end);
-    let locals = 0;
-    for (let groups = reader.u32(); groups > 0; groups--) {
-      locals += reader.u32();
-      requireNumber(reader.u8());
-    }
     if (locals > MAXIMUM_LOCALS)
       throw unsupported(
         `Function ${index} has ${locals} local variables; at most ${MAXIMUM_LOCALS} are allowed`,
@@ -242,7 +226,7 @@ function checkExports(parsed: ParsedModule): void {
     kind === external.function && index < imported;
   for (const exported of parsed.exports) {
     const { name, kind } = exported;
-    if (name.startsWith('drvs.') || name === FUEL)
+    if (name.startsWith('drvs.'))
       throw unsupported(
         `The program exports "${name}", a name reserved by DRVS`,
         'Give the export another name.',

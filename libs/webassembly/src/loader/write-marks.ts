@@ -6,12 +6,13 @@ import {
   HAS_MEMORY_INDEX,
   hasMemoryArgument,
   Instruction,
+  isBulkWrite,
   op,
 } from './instructions.js';
-import { parseModule, type Range } from './module.js';
+import { type Body, parseModule } from './module.js';
 import { F32, F64, I32, I64, V128 } from './operand-types.js';
 import { operandOf } from './page-checks.js';
-import { changeSections, Section } from './sections.js';
+import { changeSections, extended, Section } from './sections.js';
 import { CARD_TABLE, importSharedMemory } from './shared-memory.js';
 import { GUEST } from './unwinding.js';
 
@@ -42,11 +43,11 @@ const STRETCH_BYTES = 512 * 1024;
  * @param imported what `withImportedMemory` has made
  */
 export function* withWriteMarks(imported: Uint8Array): Generator<void, Uint8Array> {
-  const { bodies, functions, types } = parseModule(imported);
+  const { bodies } = parseModule(imported);
   const code = new BinaryWriter().u32(bodies.length);
   let yieldAt = STRETCH_BYTES;
-  for (const [index, body] of bodies.entries()) {
-    code.sized(markedBody(imported, body, types[functions[index]!]!.parameters.length));
+  for (const body of bodies) {
+    code.sized(markedBody(imported, body));
     if (body.end < yieldAt) continue;
     yieldAt = body.end + STRETCH_BYTES;
     yield;
@@ -59,17 +60,12 @@ export function* withWriteMarks(imported: Uint8Array): Generator<void, Uint8Arra
   });
 }
 
-function markedBody(bytes: Uint8Array, { start, end }: Range, parameters: number): BinaryWriter {
-  const reader = new BinaryReader(bytes, start, end);
-  const groups = reader.u32();
-  const groupsAt = reader.at;
-  let address = parameters;
-  for (let group = 0; group < groups; group++) {
-    address += reader.u32();
-    reader.u8();
-  }
-  const out = new BinaryWriter(2 * (end - start)).u32(groups + ADDED_LOCALS.length);
-  out.raw(bytes, groupsAt, reader.at);
+function markedBody(bytes: Uint8Array, body: Body): BinaryWriter {
+  const { start, codeStart, end } = body;
+  const reader = new BinaryReader(bytes, codeStart, end);
+  const address = body.type.parameters.length + body.localCount;
+  const locals = extended(new BinaryReader(bytes, start, codeStart), ADDED_LOCALS.length);
+  const out = new BinaryWriter(2 * (end - start)).raw(locals.result());
   for (const type of ADDED_LOCALS) out.u32(1).u8(type);
   const length = address + 1;
   const instruction = new Instruction();
@@ -92,9 +88,6 @@ function markedBody(bytes: Uint8Array, { start, end }: Range, parameters: number
   }
   return out.raw(bytes, copied, end);
 }
-
-const isBulkWrite = ({ code, sub }: Instruction): boolean =>
-  code === op.bulk && (sub === bulkOp.memoryCopy || sub === bulkOp.memoryFill || sub === bulkOp.memoryInit);
 
 /** Null: it is no store to the guest's memory. */
 function storedType(instruction: Instruction): number | null {
