@@ -10,9 +10,12 @@ import {
   OK,
   SUSPENDED,
 } from '@drvs/drvmm-core';
+import { isInside } from '../wasi/guest-memory.js';
+import { sched_yield } from '../wasi/process.js';
 import { coordinationCalls } from './coordination-calls.js';
 import { dsCalls } from './ds-calls.js';
 import { fileCalls } from './file-calls.js';
+import { NO_BYTES } from './guest-machine.js';
 import { jumpCalls } from './jumps.js';
 import { mappingCalls } from './mapping-calls.js';
 import type { GuestProcess } from './process.js';
@@ -32,12 +35,9 @@ export interface NodeView {
 
 const encoder = new TextEncoder();
 
-const inMemory = (process: GuestProcess, pointer: number, length: number): boolean =>
-  pointer + length <= process.bytes().length;
-
 /** The message at `pointer` becomes the process's own. @returns false when it is not within the memory. */
 function takeMessage(process: GuestProcess, pointer: number): boolean {
-  if (!inMemory(process, pointer, MESSAGE_BYTES)) return false;
+  if (!isInside(process, pointer, MESSAGE_BYTES)) return false;
   process.message.bytes.set(process.bytes().subarray(pointer, pointer + MESSAGE_BYTES));
   return true;
 }
@@ -60,16 +60,12 @@ export function dvosCalls(node: NodeView): SystemCalls {
       const name = encoder.encode(node.name);
       const at = pointer >>> 0;
       const room = Math.min(name.length, length >>> 0);
-      if (!inMemory(process, at, room)) return EFAULT;
+      if (!isInside(process, at, room)) return EFAULT;
       process.bytes().set(name.subarray(0, room), at);
       return name.length;
     },
 
-    yield(process) {
-      if (process.step !== 0) return OK;
-      process.step = 1;
-      return process.yield();
-    },
+    yield: sched_yield,
 
     send(process, to, pointer) {
       if (process.step === 0) {
@@ -84,7 +80,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
 
     receive(process, source, pointer) {
       if (process.step === 0) {
-        if (!inMemory(process, pointer >>> 0, MESSAGE_BYTES)) return EFAULT;
+        if (!isInside(process, pointer >>> 0, MESSAGE_BYTES)) return EFAULT;
         process.step = 1;
         const { ipc } = process.host;
         const status = ipc.receive(process.endpoint, source as Endpoint, process.message);
@@ -109,7 +105,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
     grant(process, to, pointer, length, access) {
       const at = pointer >>> 0;
       const size = length >>> 0;
-      if (!inMemory(process, at, size)) return EFAULT;
+      if (!isInside(process, at, size)) return EFAULT;
       if (access === 0 || (access & ~(GRANT_READ | GRANT_WRITE)) !== 0) return EINVAL;
       const memory = process.grantMemory(process.endpoint, at, size);
       const id = process.host.ipc.grantDirect(process.endpoint, to as Endpoint, memory, access);
@@ -128,7 +124,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
       const at = pointer >>> 0;
       const size = length >>> 0;
       if (process.step === 0) {
-        if (!inMemory(process, at, size)) return EFAULT;
+        if (!isInside(process, at, size)) return EFAULT;
         process.step = 1;
         if (size > MAX_RIDING_BYTES && !process.host.memory.hasRoom(process.terms, size)) return ENOMEM;
         // Into bytes of its own: the process's memory may be elsewhere when the reply comes.
@@ -155,7 +151,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
       const at = pointer >>> 0;
       const size = length >>> 0;
       if (process.step === 0) {
-        if (!inMemory(process, at, size)) return EFAULT;
+        if (!isInside(process, at, size)) return EFAULT;
         process.step = 1;
         const status = process.host.ipc.safecopyTo(
           process.endpoint,
@@ -183,5 +179,3 @@ export function dvosCalls(node: NodeView): SystemCalls {
     ...socketCalls,
   } as unknown as SystemCalls;
 }
-
-const NO_BYTES = new Uint8Array(0);

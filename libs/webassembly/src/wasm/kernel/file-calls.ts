@@ -1,4 +1,5 @@
 /** Calls of the `dvos` module about files: what POSIX has and WASI lacks. VFS serves them. */
+
 import { EFAULT, OK, SUSPENDED } from '@drvs/drvmm-core';
 import { TERMIOS_BYTES } from '../../abi/termios.js';
 import {
@@ -40,24 +41,8 @@ import {
   VFS_UMASK,
 } from '../../abi/vfs-calls.js';
 import { isInside } from '../wasi/guest-memory.js';
-import { begin, mustWait, result } from '../wasi/vfs-request.js';
+import { ask, begin, mustWait, result } from '../wasi/vfs-request.js';
 import type { Caller } from './caller.js';
-
-/** Asks VFS. `words` are by their places in the request. @returns its reply's type, or SUSPENDED. */
-export function ask(
-  c: Caller,
-  call: number,
-  fd: number,
-  words: Readonly<Record<number, number>> = {},
-  data?: Uint8Array,
-): number {
-  if (c.step === 0) {
-    begin(c, call, fd);
-    for (const place in words) c.message.words[place] = words[place]!;
-    if (mustWait(c, data)) return SUSPENDED;
-  }
-  return result(c);
-}
 
 /** Asks VFS about the file at a path of the guest's memory. */
 function askOfPath(

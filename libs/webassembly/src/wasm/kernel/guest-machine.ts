@@ -6,16 +6,11 @@ import {
   BLOCK_BYTES,
   COPY_BYTES_FREE,
   captureGlobals,
-  captureTables,
   copyBlocks,
-  type FunctionNames,
   type GlobalValues,
   memoryParts,
-  nameFunctions,
   nonZeroBlocks,
   restoreGlobals,
-  restoreTables,
-  type TableValues,
 } from './machine-state.js';
 import type { Machines } from './machines.js';
 import type { CompiledModule } from './modules.js';
@@ -33,7 +28,6 @@ export interface MachineHost {
 
 interface MachineState {
   readonly globals: GlobalValues;
-  readonly tables: TableValues;
   readonly memoryPages: number;
 }
 
@@ -70,7 +64,6 @@ export abstract class GuestMachine {
   #controls: Controls | null = null;
   /** The instance was another process's, and still has that one's state. */
   #isUsed = false;
-  #functionNames: FunctionNames = null;
   #evicted: (MachineState & { parts: Uint8Array[] }) | null = null;
   #bytes!: Uint8Array;
   /** The same memory for system calls, whose writes are tracked. */
@@ -130,7 +123,6 @@ export abstract class GuestMachine {
     this.#exports = exports as GuestExports;
     this.#controls = controlsOf(this.#exports);
     this.#fuelGiven = 0;
-    this.#functionNames = nameFunctions(exports, this.module.meta);
     this.refreshMemory();
   }
 
@@ -180,10 +172,8 @@ export abstract class GuestMachine {
   /** Without the memory's contents; see `memoryParts`. */
   captureMachine(): MachineState {
     this.materialize();
-    const exports = this.exports;
     return {
-      globals: captureGlobals(exports, this.module.meta),
-      tables: captureTables(exports, this.module.meta, this.#functionNames),
+      globals: captureGlobals(this.exports, this.module.meta),
       memoryPages: this.#bytes.length / PAGE_BYTES,
     };
   }
@@ -199,11 +189,9 @@ export abstract class GuestMachine {
     this.growTo(memoryPages);
   }
 
-  restoreMachine({ globals, tables, memoryPages }: MachineState): void {
-    const exports = this.exports;
+  restoreMachine({ globals, memoryPages }: MachineState): void {
     this.growTo(memoryPages);
-    restoreGlobals(exports, this.module.meta, globals);
-    restoreTables(exports, this.module.meta, tables, this.#functionNames);
+    restoreGlobals(this.exports, this.module.meta, globals);
   }
 
   growTo(memoryPages: number): void {
@@ -266,7 +254,6 @@ export abstract class GuestMachine {
     if (this.isShared) this.host.machines.dropped(this.#bytes.length);
     this.isShared = false;
     this.#exports = null;
-    this.#functionNames = null;
     this.tracker?.machineLost();
     this.#bytes = NO_BYTES;
     this.#callBytes = NO_BYTES;

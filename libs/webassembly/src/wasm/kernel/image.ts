@@ -4,7 +4,7 @@ import { LOADER_VERSION } from '../../loader/meta.js';
 import type { PackedDescriptors } from './cached-descriptors.js';
 import type { PackedLog } from './input-log.js';
 import type { PackedInterrupted } from './interrupted.js';
-import { damaged, type GlobalValues, type TableValues } from './machine-state.js';
+import { damaged, type GlobalValues } from './machine-state.js';
 import type { Wait } from './process.js';
 import type { PackedSignals } from './signal-state.js';
 
@@ -26,11 +26,10 @@ export interface ProcessRecord {
   readonly programHash: string;
   /** Not said by older releases. */
   readonly terms?: ProcessTerms;
-  /** It has begun: there are globals, tables, a stack and a memory to take on. */
+  /** It has begun: there are globals, a stack and a memory to take on. */
   readonly isSuspended: boolean;
   readonly memoryPages: number;
   readonly globals: GlobalValues;
-  readonly tables: TableValues;
   readonly wait: Wait;
   /** In the process's monotonic clock, ms; null: never. */
   readonly wakeAt: number | null;

@@ -5,7 +5,7 @@ import type { ModuleMeta } from '../../loader/meta.js';
 import { PAGE_BYTES } from '../../loader/shared-memory.js';
 
 /**
- * What the machine of a suspended guest holds: globals, tables and linear memory, in a form that another machine of
+ * What the machine of a suspended guest holds: globals and linear memory, in a form that another machine of
  * the same module can take on, here or on another node.
  *
  * Memory travels as *parts*: runs of blocks of BLOCK_BYTES that are not all zero, `u32 first block | u32 blocks |
@@ -27,13 +27,19 @@ const ZERO_BLOCK = Buffer.alloc(BLOCK_BYTES);
 
 /** Globals by `meta.globals`' order: integers in decimal, floats as the hexadecimal of their bits. */
 export type GlobalValues = string[];
-/**
- * A table's entries: null, or `t:i`, the function that table t of a fresh machine holds at i, or `=name`, an exported
- * function. Null in place of the table: it is immutable and not part of the state.
- */
-export type TableValues = ((string | null)[] | null)[];
 
 const bits = new DataView(new ArrayBuffer(8));
+
+/** JSON has no infinity and no NaN: a double travels as its bits. */
+export function bitsOf(value: number): string {
+  bits.setFloat64(0, value);
+  return bits.getBigUint64(0).toString(16);
+}
+
+export function numberOfBits(text: string): number {
+  bits.setBigUint64(0, BigInt(`0x${text}`));
+  return bits.getFloat64(0);
+}
 
 export function captureGlobals(exports: WebAssembly.Exports, meta: ModuleMeta): GlobalValues {
   return meta.globals.map(({ export: name, type }) => {
@@ -43,8 +49,7 @@ export function captureGlobals(exports: WebAssembly.Exports, meta: ModuleMeta): 
         bits.setFloat32(0, value as number);
         return bits.getUint32(0).toString(16);
       case 'f64':
-        bits.setFloat64(0, value as number);
-        return bits.getBigUint64(0).toString(16);
+        return bitsOf(value as number);
       default:
         return String(value);
     }
@@ -68,77 +73,8 @@ export function restoreGlobals(exports: WebAssembly.Exports, meta: ModuleMeta, v
         global.value = bits.getFloat32(0);
         return;
       case 'f64':
-        bits.setBigUint64(0, BigInt(`0x${text}`));
-        global.value = bits.getFloat64(0);
+        global.value = numberOfBits(text);
     }
-  });
-}
-
-/** Names of the functions that a fresh machine's tables hold; null when the module changes no table. */
-export type FunctionNames = ReadonlyMap<unknown, string> | null;
-
-export function nameFunctions(exports: WebAssembly.Exports, meta: ModuleMeta): FunctionNames {
-  if (!meta.tables.some(({ mutable }) => mutable)) return null;
-  const names = new Map<unknown, string>();
-  for (const [name, value] of Object.entries(exports)) {
-    if (typeof value === 'function') names.set(value, `=${name}`);
-  }
-  meta.tables.forEach(({ export: name }, tableIndex) => {
-    const table = exports[name] as WebAssembly.Table;
-    for (let index = 0; index < table.length; index++) {
-      const entry: unknown = table.get(index);
-      if (entry !== null && !names.has(entry)) names.set(entry, `${tableIndex}:${index}`);
-    }
-  });
-  return names;
-}
-
-export function captureTables(
-  exports: WebAssembly.Exports,
-  meta: ModuleMeta,
-  names: FunctionNames,
-): TableValues {
-  return meta.tables.map(({ export: exportName, mutable }) => {
-    if (!mutable) return null;
-    const table = exports[exportName] as WebAssembly.Table;
-    const entries: (string | null)[] = [];
-    for (let index = 0; index < table.length; index++) {
-      const entry: unknown = table.get(index);
-      const name = entry === null ? null : names?.get(entry);
-      if (name === undefined) {
-        throw new DrvsError(
-          'MigrationFailed',
-          msg`table entry ${index} holds a function that cannot be identified on another node`,
-          {
-            hint: 'The program stores functions in a table that were in no table at startup, so it cannot migrate.',
-          },
-        );
-      }
-      entries.push(name);
-    }
-    return entries;
-  });
-}
-
-export function restoreTables(
-  exports: WebAssembly.Exports,
-  meta: ModuleMeta,
-  values: TableValues,
-  names: FunctionNames,
-): void {
-  if (names === null) return;
-  if (values.length !== meta.tables.length) throw damaged(`${values.length} tables`);
-  const functions = new Map([...names].map(([value, name]) => [name, value]));
-  meta.tables.forEach(({ export: exportName }, tableIndex) => {
-    const entries = values[tableIndex];
-    if (entries === null) return;
-    const table = exports[exportName] as WebAssembly.Table;
-    if (entries.length > table.length) table.grow(entries.length - table.length);
-    entries.forEach((name, index) => {
-      const value = name === null ? null : functions.get(name);
-      if (value === undefined) throw damaged(`a table entry named ${name}`);
-      table.set(index, value);
-    });
   });
 }
 

@@ -4,6 +4,7 @@ import { PAGE_BYTES } from '../../loader/shared-memory.js';
 import { CachedDescriptors } from './cached-descriptors.js';
 import type { PackedRecord, ProcessRecord } from './image.js';
 import { packInterrupted, unpackInterrupted } from './interrupted.js';
+import { bitsOf, numberOfBits } from './machine-state.js';
 import type { GuestProcess } from './process.js';
 
 /** All of a process but its memory's contents, for its way to another node; it is frozen and stays so. */
@@ -23,7 +24,6 @@ export function packProcess(process: GuestProcess, ipc: Uint8Array): PackedRecor
     isSuspended: hasBegun,
     memoryPages: machine?.memoryPages ?? process.module.meta.memory.initialPages,
     globals: machine?.globals ?? [],
-    tables: machine?.tables ?? [],
     wait: process.wait,
     // What a light sleeper waits for may happen during the move, so it checks again at once.
     wakeAt: process.isLightSleeper ? 0 : Number.isFinite(process.wakeAt) ? process.wakeAt : null,
@@ -76,17 +76,4 @@ export function unpackProcess(process: GuestProcess, { record, stack, reply }: P
   process.interrupted = record.interrupted.map(unpackInterrupted);
   process.cached = record.cached === undefined ? null : new CachedDescriptors(record.cached);
   process.alarm.dueMs = record.alarmDueMs ?? Number.POSITIVE_INFINITY;
-}
-
-const eight = new DataView(new ArrayBuffer(8));
-
-/** JSON has no infinity and no NaN: a double travels as its bits. */
-function bitsOf(value: number): string {
-  eight.setFloat64(0, value);
-  return eight.getBigUint64(0).toString(16);
-}
-
-function numberOfBits(bits: string): number {
-  eight.setBigUint64(0, BigInt(`0x${bits}`));
-  return eight.getFloat64(0);
 }

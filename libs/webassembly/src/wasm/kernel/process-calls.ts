@@ -1,4 +1,5 @@
 /** Calls of the `dvos` module about processes. PM serves them. */
+
 import { E2BIG, EAGAIN, EFAULT, EINVAL, MAX_RIDING_BYTES, OK, PM, SUSPENDED } from '@drvs/drvmm-core';
 import {
   PM_EXEC,
@@ -24,7 +25,9 @@ import {
   PM_WAITPID,
 } from '../../abi/pm-calls.js';
 import { isInside } from '../wasi/guest-memory.js';
+import { result } from '../wasi/vfs-request.js';
 import type { Caller } from './caller.js';
+import { NO_BYTES } from './guest-machine.js';
 
 const PAIR_BYTES = 8;
 const STATUS_BYTES = 4;
@@ -32,16 +35,16 @@ const GROUP_BYTES = 4;
 const TIMES_BYTES = 16;
 
 /** Asks PM with words from 2 on. @returns its reply's type, or SUSPENDED. */
-export function askPm(c: Caller, call: number, a = 0, b = 0): number {
+export function askPm(c: Caller, call: number, a = 0, b = 0, data?: Uint8Array): number {
   if (c.step === 0) {
     c.message.clear();
     c.message.type = call;
     c.message.words[2] = a;
     c.message.words[3] = b;
     c.step = 1;
-    if (c.sendrec(PM) === SUSPENDED) return SUSPENDED;
+    if (c.sendrec(PM, data) === SUSPENDED) return SUSPENDED;
   }
-  return c.outcome < 0 ? c.outcome : c.message.type;
+  return result(c);
 }
 
 /** The same where the second word of the reply is the result. */
@@ -54,9 +57,9 @@ function secondOf(c: Caller, call: number, a = 0): number {
 const REFUSAL_DELAY_MS = 500;
 const STEP_REFUSED = 2;
 
-function childOrRefusal(c: Caller, result: number): number {
+function childOrRefusal(c: Caller, status: number): number {
   if (c.step === STEP_REFUSED) return EAGAIN;
-  if (result !== EAGAIN) return result;
+  if (status !== EAGAIN) return status;
   c.step = STEP_REFUSED;
   return c.sleepUntil(c.monotonicMs() + REFUSAL_DELAY_MS);
 }
@@ -85,7 +88,7 @@ function sendToPm(c: Caller, call: number, places: readonly number[]): number {
     c.step = 1;
     if (c.sendrec(PM, data) === SUSPENDED) return SUSPENDED;
   }
-  return c.outcome < 0 ? c.outcome : c.message.type;
+  return result(c);
 }
 
 const environment = (c: Caller): Buffer => Buffer.from(c.env.map((variable) => `${variable}\0`).join(''));
@@ -104,7 +107,7 @@ type ProgramArguments = [
 function askToRun(
   c: Caller,
   call: number,
-  [directory, path, pathLength, args, argsLength, env, envLength]: ProgramArguments,
+  [directory, path, pathLength, args, argsLength, env, envLength]: [...ProgramArguments, ...number[]],
   more: Uint8Array,
 ): number {
   const pieces = [
@@ -176,33 +179,21 @@ export const processCalls = {
       const status = askToRun(c, PM_EXEC, program, NO_BYTES);
       if (status !== OK) return status;
     }
-    return c.outcome < 0 ? c.outcome : c.message.type;
+    return result(c);
   },
 
-  spawn(
-    c: Caller,
-    directory: number,
-    path: number,
-    pathLength: number,
-    args: number,
-    argsLength: number,
-    env: number,
-    envLength: number,
-    files: number,
-    filesCount: number,
-    flags: number,
-  ): number {
+  spawn(c: Caller, ...args: [...ProgramArguments, files: number, filesCount: number, flags: number]): number {
     if (c.step === 0) {
+      const [files, filesCount, flags] = args.slice(-3);
       const pairs = piece(c, files, PAIR_BYTES * Math.max(0, filesCount));
       if (typeof pairs === 'number') return pairs;
       c.message.clear();
       c.message.words[6] = filesCount;
       c.message.words[7] = flags;
-      const program: ProgramArguments = [directory, path, pathLength, args, argsLength, env, envLength];
-      const status = askToRun(c, PM_SPAWN, program, pairs);
+      const status = askToRun(c, PM_SPAWN, args, pairs);
       if (status !== OK) return status;
     }
-    return childOrRefusal(c, c.outcome < 0 ? c.outcome : c.message.type);
+    return childOrRefusal(c, result(c));
   },
 
   wait(c: Caller, pid: number, options: number, status: number): number {
@@ -213,5 +204,3 @@ export const processCalls = {
     return child;
   },
 };
-
-const NO_BYTES = new Uint8Array(0);

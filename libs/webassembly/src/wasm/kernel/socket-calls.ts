@@ -1,4 +1,5 @@
 /** Calls of the `dvos` module about sockets: what BSD has and WASI lacks. VFS serves them, but for the state of connections. */
+
 import {
   EFAULT,
   EINPROGRESS,
@@ -18,9 +19,8 @@ import { parseAddress } from '../../sockets/addresses.js';
 import type { StreamEnd } from '../../sockets/stream-end.js';
 import { isInside } from '../wasi/guest-memory.js';
 import { isBuffered, reach, STREAM_WAIT, streamOf, waitFor } from '../wasi/streams.js';
-import { ASKED, begin, mustWait, result } from '../wasi/vfs-request.js';
+import { ASKED, ask, begin, mustWait, result } from '../wasi/vfs-request.js';
 import type { Caller } from './caller.js';
-import { ask } from './file-calls.js';
 
 const NAME_BYTES = 8;
 const MAX_HOST_NAME_BYTES = 255;

@@ -1,6 +1,7 @@
 import { BinaryWriter } from '../../loader/binary.js';
 import type { ValueType } from '../../loader/imports.js';
-import { writeType } from '../../loader/module.js';
+import { EMPTY_BLOCK, op } from '../../loader/instructions.js';
+import { external, writeType } from '../../loader/module.js';
 import { F32, F64, I32, I64 } from '../../loader/operand-types.js';
 import { Section } from '../../loader/sections.js';
 
@@ -37,23 +38,6 @@ export interface GatedCall {
 const VALUE_TYPES: Readonly<Record<ValueType, number>> = { i32: I32, i64: I64, f32: F32, f64: F64 };
 const encoded = (types: readonly ValueType[]): number[] => types.map((type) => VALUE_TYPES[type]);
 
-const Op = {
-  if: 0x04,
-  end: 0x0b,
-  call: 0x10,
-  localGet: 0x20,
-  localSet: 0x21,
-  i64Load: 0x29,
-  i64Store: 0x37,
-  i32Const: 0x41,
-  i32LessSigned: 0x48,
-  i32GreaterSigned: 0x4a,
-  i32Sub: 0x6b,
-} as const;
-const EMPTY_BLOCK = 0x40;
-const EXTERNAL_FUNCTION = 0;
-const EXTERNAL_MEMORY = 2;
-
 /**
  * Puts a gate before each call. The gates are exported WebAssembly functions, in the order of `calls`.
  * @param memory any memory of the thread; it is never touched.
@@ -79,24 +63,24 @@ function gateModule(calls: readonly GatedCall[]): Uint8Array {
     writeType(types, { parameters: encoded(parameters), results: encoded(results) });
 
   const imports = new BinaryWriter().u32(calls.length + 1);
-  imports.name('kernel').name('memory').u8(EXTERNAL_MEMORY).u8(0).u32(0);
+  imports.name('kernel').name('memory').u8(external.memory).u8(0).u32(0);
   for (const index of calls.keys())
     imports
       .name('kernel')
       .name(String(index))
-      .u8(EXTERNAL_FUNCTION)
+      .u8(external.function)
       .u32(index + 1);
 
   const probe = calls.length;
   const functions = new BinaryWriter().u32(calls.length + 1).u32(0);
   const exported = new BinaryWriter().u32(calls.length + 1);
-  exported.name('probe').u8(EXTERNAL_FUNCTION).u32(probe);
+  exported.name('probe').u8(external.function).u32(probe);
   const code = new BinaryWriter(16 * FRAME_VALUES).u32(calls.length + 1).sized(probeBody(probe));
   for (const [index, { parameters }] of calls.entries()) {
     functions.u32(index + 1);
     exported
       .name(String(index))
-      .u8(EXTERNAL_FUNCTION)
+      .u8(external.function)
       .u32(probe + 1 + index);
     code.sized(gateBody(probe, index, parameters.length));
   }
@@ -114,12 +98,12 @@ function gateModule(calls: readonly GatedCall[]): Uint8Array {
 function gateBody(probe: number, call: number, parameters: number): BinaryWriter {
   const body = new BinaryWriter().u32(0);
   body
-    .u8(Op.i32Const)
+    .u8(op.i32Const)
     .s32(PROBE_LEVELS - 1)
-    .u8(Op.call)
+    .u8(op.call)
     .u32(probe);
-  for (let parameter = 0; parameter < parameters; parameter++) body.u8(Op.localGet).u32(parameter);
-  return body.u8(Op.call).u32(call).u8(Op.end);
+  for (let parameter = 0; parameter < parameters; parameter++) body.u8(op.localGet).u32(parameter);
+  return body.u8(op.call).u32(call).u8(op.end);
 }
 
 /**
@@ -128,30 +112,30 @@ function gateBody(probe: number, call: number, parameters: number): BinaryWriter
  */
 function probeBody(probe: number): BinaryWriter {
   const body = new BinaryWriter(16 * FRAME_VALUES).u32(1).u32(FRAME_VALUES).u8(I64);
-  const levels = () => body.u8(Op.localGet).u32(0);
-  levels().u8(Op.i32Const).s32(0).u8(Op.i32LessSigned).u8(Op.if).u8(EMPTY_BLOCK);
+  const levels = () => body.u8(op.localGet).u32(0);
+  levels().u8(op.i32Const).s32(0).u8(op.i32LtS).u8(op.if).u8(EMPTY_BLOCK);
   for (let value = 0; value < FRAME_VALUES; value++) {
     body
-      .u8(Op.i32Const)
+      .u8(op.i32Const)
       .s32(0)
-      .u8(Op.i64Load)
+      .u8(op.i64Load)
       .u32(0)
       .u32(8 * value);
-    body.u8(Op.localSet).u32(1 + value);
+    body.u8(op.localSet).u32(1 + value);
   }
   for (let value = 0; value < FRAME_VALUES; value++) {
     body
-      .u8(Op.i32Const)
+      .u8(op.i32Const)
       .s32(0)
-      .u8(Op.localGet)
+      .u8(op.localGet)
       .u32(1 + value);
     body
-      .u8(Op.i64Store)
+      .u8(op.i64Store)
       .u32(0)
       .u32(8 * (FRAME_VALUES - value));
   }
-  body.u8(Op.end);
-  levels().u8(Op.i32Const).s32(0).u8(Op.i32GreaterSigned).u8(Op.if).u8(EMPTY_BLOCK);
-  levels().u8(Op.i32Const).s32(1).u8(Op.i32Sub).u8(Op.call).u32(probe).u8(Op.end);
-  return body.u8(Op.end);
+  body.u8(op.end);
+  levels().u8(op.i32Const).s32(0).u8(op.i32GtS).u8(op.if).u8(EMPTY_BLOCK);
+  levels().u8(op.i32Const).s32(1).u8(op.i32Sub).u8(op.call).u32(probe).u8(op.end);
+  return body.u8(op.end);
 }

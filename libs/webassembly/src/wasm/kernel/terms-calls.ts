@@ -61,16 +61,9 @@ export const termsCalls = {
   },
 
   setaffinity(c: Caller, pid: number, pointer: number, length: number): number {
-    if (c.step === 0) {
-      if (!isInside(c, pointer, length)) return EFAULT;
-      const at = pointer >>> 0;
-      const bits = c.bytes().slice(at, at + Math.min(length >>> 0, MAX_AFFINITY_BYTES));
-      c.message.clear();
-      c.message.type = PM_SETAFFINITY;
-      c.message.words[2] = pid;
-      c.step = 1;
-      if (c.sendrec(PM, bits) === SUSPENDED) return SUSPENDED;
-    }
-    return c.outcome < 0 ? c.outcome : c.message.type;
+    if (!isInside(c, pointer, length)) return EFAULT;
+    const at = pointer >>> 0;
+    const bits = c.bytes().slice(at, at + Math.min(length >>> 0, MAX_AFFINITY_BYTES));
+    return askPm(c, PM_SETAFFINITY, pid, 0, bits);
   },
 };

@@ -77,18 +77,12 @@ const WATCHING = 4;
  * at VFS as a read would, until a clock, a signal or a connection (whose end is in this container) has it cancelled.
  * Relative times count from the first entry, also when the process is moved while it waits.
  */
-export function poll_oneoff(c: Caller, input: number, output: number, count: number, stored: number): number {
-  return poll(c, PREVIEW_1, input, output, count, stored);
-}
+export const poll_oneoff = pollCall(PREVIEW_1);
+export const unstable_poll_oneoff = pollCall(UNSTABLE);
 
-export function unstable_poll_oneoff(
-  c: Caller,
-  input: number,
-  output: number,
-  count: number,
-  stored: number,
-): number {
-  return poll(c, UNSTABLE, input, output, count, stored);
+function pollCall(layout: SubscriptionLayout) {
+  return (c: Caller, input: number, output: number, count: number, stored: number): number =>
+    poll(c, layout, input, output, count, stored);
 }
 
 function poll(

@@ -1,4 +1,5 @@
 /** fd_*: all of them are requests to VFS, which keeps the descriptors. */
+
 import { ENOTDIR, EPIPE, MAX_RIDING_BYTES, type Message, SUSPENDED } from '@drvs/drvmm-core';
 import { countRead, countWrite } from '../../abi/process-io.js';
 import {
@@ -56,18 +57,9 @@ import {
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { gather, isInside, scatter, setSize, toSize, vectorLength } from './guest-memory.js';
-import {
-  BROKEN,
-  brokenPipe,
-  failed,
-  reach,
-  readStream,
-  STREAM_WAIT,
-  streamOf,
-  writeStream,
-} from './streams.js';
+import { BROKEN, brokenPipe, reach, readStream, STREAM_WAIT, streamOf, writeStream } from './streams.js';
 import { setNanos } from './time.js';
-import { ASKED, begin, mustWait, result, resultErrno } from './vfs-request.js';
+import { ASKED, ask, begin, mustWait, result, resultErrno } from './vfs-request.js';
 
 export const FILESTAT_BYTES = 64;
 const FDSTAT_BYTES = 24;
@@ -263,35 +255,17 @@ function noteWholeEntries(c: Caller, start: number, length: number): void {
   }
 }
 
-/** Requests that have only a descriptor and return only a status. */
-function plain(call: number) {
-  return (c: Caller, fd: number): number => {
-    if (c.step === 0) {
-      begin(c, call, fd);
-      if (mustWait(c)) return SUSPENDED;
-    }
-    return resultErrno(c);
-  };
-}
-
-const closeInVfs = plain(VFS_CLOSE);
-
 export function fd_close(c: Caller, fd: number): number {
   c.streams.forget(c.endpoint, fd);
-  return closeInVfs(c, fd);
+  return errnoOf(ask(c, VFS_CLOSE, fd));
 }
 
-export const fd_sync = plain(VFS_FSYNC);
-export const fd_datasync = plain(VFS_FDATASYNC);
+export const fd_sync = (c: Caller, fd: number): number => errnoOf(ask(c, VFS_FSYNC, fd));
+export const fd_datasync = (c: Caller, fd: number): number => errnoOf(ask(c, VFS_FDATASYNC, fd));
 
 export function fd_advise(c: Caller, fd: number, offset: bigint, length: bigint, advice: number): number {
-  if (c.step === 0) {
-    if (BigInt.asIntN(64, offset) < 0n || BigInt.asIntN(64, length) < 0n) return ERRNO.INVAL;
-    begin(c, VFS_ADVISE, fd);
-    c.message.words[ADVICE] = advice;
-    if (mustWait(c)) return SUSPENDED;
-  }
-  return resultErrno(c);
+  if (BigInt.asIntN(64, offset) < 0n || BigInt.asIntN(64, length) < 0n) return ERRNO.INVAL;
+  return errnoOf(ask(c, VFS_ADVISE, fd, { [ADVICE]: advice }));
 }
 
 export function fd_allocate(c: Caller, fd: number, offset: bigint, length: bigint): number {
@@ -305,12 +279,9 @@ export function fd_allocate(c: Caller, fd: number, offset: bigint, length: bigin
 }
 
 export function fd_fdstat_get(c: Caller, fd: number, address: number): number {
-  if (c.step === 0) {
-    if (!isInside(c, address, FDSTAT_BYTES)) return ERRNO.FAULT;
-    begin(c, VFS_FDSTAT, fd);
-    if (mustWait(c)) return SUSPENDED;
-  }
-  if (result(c) < 0) return resultErrno(c);
+  if (!isInside(c, address, FDSTAT_BYTES)) return ERRNO.FAULT;
+  const status = ask(c, VFS_FDSTAT, fd);
+  if (status < 0) return errnoOf(status);
   const { words } = c.message;
   const view = c.view();
   const at = address >>> 0;
@@ -335,7 +306,7 @@ export function fd_fdstat_set_flags(c: Caller, fd: number, flags: number): numbe
   }
   // Whether it waits is a matter of the connection.
   const end = reach(c, fd);
-  if (typeof end === 'number') return failed(end);
+  if (typeof end === 'number') return errnoOf(end);
   end.isNonblocking = (flags & FD_NONBLOCK) !== 0;
   return ERRNO.SUCCESS;
 }
@@ -347,14 +318,9 @@ function rightsWord(rights: bigint): number {
 }
 
 export function fd_fdstat_set_rights(c: Caller, fd: number, base: bigint, inheriting: bigint): number {
-  if (c.step === 0) {
-    begin(c, VFS_SET_RIGHTS, fd);
-    c.message.words[RIGHTS] = rightsWord(base);
-    c.message.words[INHERITING] = rightsWord(inheriting);
-    c.streams.forget(c.endpoint, fd);
-    if (mustWait(c)) return SUSPENDED;
-  }
-  return resultErrno(c);
+  c.streams.forget(c.endpoint, fd);
+  const words = { [RIGHTS]: rightsWord(base), [INHERITING]: rightsWord(inheriting) };
+  return errnoOf(ask(c, VFS_SET_RIGHTS, fd, words));
 }
 
 /** FILESTAT_BYTES from a reply of STAT or FSTAT. */
@@ -369,16 +335,17 @@ export function putFilestat(view: DataView, at: number, { words, doubles }: Mess
   setNanos(view, at + 56, doubles[STAT_CHANGED]!);
 }
 
-export function fd_filestat_get(c: Caller, fd: number, address: number): number {
-  if (c.step === 0) {
-    if (!isInside(c, address, FILESTAT_BYTES)) return ERRNO.FAULT;
-    begin(c, VFS_FSTAT, fd);
-    if (mustWait(c)) return SUSPENDED;
-  }
-  if (result(c) < 0) return resultErrno(c);
-  putFilestat(c.view(), address >>> 0, c.message);
-  return ERRNO.SUCCESS;
+/** Makes fd_filestat_get for a filestat of `bytes`, which `put` writes. */
+export function descriptorStatCall(bytes: number, put: typeof putFilestat) {
+  return (c: Caller, fd: number, address: number): number => {
+    if (!isInside(c, address, bytes)) return ERRNO.FAULT;
+    const status = ask(c, VFS_FSTAT, fd);
+    if (status >= 0) put(c.view(), address >>> 0, c.message);
+    return errnoOf(status);
+  };
 }
+
+export const fd_filestat_get = descriptorStatCall(FILESTAT_BYTES, putFilestat);
 
 export function fd_filestat_set_size(c: Caller, fd: number, size: bigint): number {
   if (c.step === 0) {
@@ -418,12 +385,8 @@ export function fd_filestat_set_times(
 }
 
 export function fd_prestat_get(c: Caller, fd: number, address: number): number {
-  if (c.step === 0) {
-    if (!isInside(c, address, PRESTAT_BYTES)) return ERRNO.FAULT;
-    begin(c, VFS_PRESTAT, fd);
-    if (mustWait(c)) return SUSPENDED;
-  }
-  const length = result(c);
+  if (!isInside(c, address, PRESTAT_BYTES)) return ERRNO.FAULT;
+  const length = ask(c, VFS_PRESTAT, fd);
   if (length < 0 && length !== ENOTDIR) return errnoOf(length);
   const view = c.view();
   // 0 is a directory, the only kind there is. wasi-libc and Go go past all others; at an error they look no further.
@@ -433,13 +396,8 @@ export function fd_prestat_get(c: Caller, fd: number, address: number): number {
 }
 
 export function fd_prestat_dir_name(c: Caller, fd: number, address: number, room: number): number {
-  if (c.step === 0) {
-    if (!isInside(c, address, room)) return ERRNO.FAULT;
-    begin(c, VFS_PRESTAT, fd);
-    if (mustWait(c)) return SUSPENDED;
-  }
-  const length = result(c);
-  if (length === ENOTDIR) return ERRNO.NOTDIR;
+  if (!isInside(c, address, room)) return ERRNO.FAULT;
+  const length = ask(c, VFS_PRESTAT, fd);
   if (length < 0) return errnoOf(length);
   if (length > room >>> 0) return ERRNO.NAMETOOLONG;
   c.bytes().set(c.replyData().subarray(0, length), address >>> 0);
@@ -447,14 +405,9 @@ export function fd_prestat_dir_name(c: Caller, fd: number, address: number, room
 }
 
 export function fd_renumber(c: Caller, from: number, to: number): number {
-  if (c.step === 0) {
-    c.streams.forget(c.endpoint, from);
-    c.streams.forget(c.endpoint, to);
-    begin(c, VFS_RENUMBER, from);
-    c.message.words[SECOND_FD] = to;
-    if (mustWait(c)) return SUSPENDED;
-  }
-  return resultErrno(c);
+  c.streams.forget(c.endpoint, from);
+  c.streams.forget(c.endpoint, to);
+  return errnoOf(ask(c, VFS_RENUMBER, from, { [SECOND_FD]: to }));
 }
 
 export function fd_seek(c: Caller, fd: number, offset: bigint, whence: number, address: number): number {

@@ -81,26 +81,24 @@ export const path_create_directory = plain(VFS_MKDIR);
 export const path_remove_directory = plain(VFS_RMDIR);
 export const path_unlink_file = plain(VFS_UNLINK);
 
-export function path_filestat_get(
-  c: Caller,
-  fd: number,
-  lookup: number,
-  path: number,
-  length: number,
-  address: number,
-): number {
-  if (c.step === 0) {
-    const errno = checkPath(c, path, length);
-    if (errno !== ERRNO.SUCCESS) return errno;
-    if (!isInside(c, address, FILESTAT_BYTES)) return ERRNO.FAULT;
-    begin(c, VFS_STAT, fd);
-    c.message.words[LOOKUP] = lookup;
-    if (mustWait(c, pathBytes(c, path, length))) return SUSPENDED;
-  }
-  if (result(c) < 0) return resultErrno(c);
-  putFilestat(c.view(), address >>> 0, c.message);
-  return ERRNO.SUCCESS;
+/** Makes path_filestat_get for a filestat of `bytes`, which `put` writes. */
+export function pathStatCall(bytes: number, put: typeof putFilestat) {
+  return (c: Caller, fd: number, lookup: number, path: number, length: number, address: number): number => {
+    if (c.step === 0) {
+      const errno = checkPath(c, path, length);
+      if (errno !== ERRNO.SUCCESS) return errno;
+      if (!isInside(c, address, bytes)) return ERRNO.FAULT;
+      begin(c, VFS_STAT, fd);
+      c.message.words[LOOKUP] = lookup;
+      if (mustWait(c, pathBytes(c, path, length))) return SUSPENDED;
+    }
+    if (result(c) < 0) return resultErrno(c);
+    put(c.view(), address >>> 0, c.message);
+    return ERRNO.SUCCESS;
+  };
 }
+
+export const path_filestat_get = pathStatCall(FILESTAT_BYTES, putFilestat);
 
 export function path_filestat_set_times(
   c: Caller,

@@ -1,5 +1,3 @@
-/** proc_*, sched_yield, random_get. */
-import { SUSPENDED } from '@drvs/drvmm-core';
 import type { Caller, SystemCall } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { isInside } from './guest-memory.js';
@@ -17,8 +15,7 @@ export function proc_raise(c: Caller, signal: number): number {
   if (signal === 0) return ERRNO.SUCCESS;
   if (c.step !== 0) return ERRNO.SUCCESS;
   c.step = 1;
-  const status = c.raise(signal < WASI_CHLD ? signal : signal + 1);
-  return status === SUSPENDED ? SUSPENDED : errnoOf(status);
+  return errnoOf(c.raise(signal < WASI_CHLD ? signal : signal + 1));
 }
 
 export function sched_yield(c: Caller): number {

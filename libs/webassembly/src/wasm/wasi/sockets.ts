@@ -1,4 +1,5 @@
 /** sock_*. */
+
 import { EPIPE, SUSPENDED } from '@drvs/drvmm-core';
 import { countRead, countWrite } from '../../abi/process-io.js';
 import {
@@ -20,17 +21,8 @@ import type { OpenStream } from '../../sockets/guest-streams.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { gather, isInside, scatter, vectorLength } from './guest-memory.js';
-import {
-  BROKEN,
-  brokenPipe,
-  failed,
-  isBuffered,
-  reach,
-  readStream,
-  streamOf,
-  writeStream,
-} from './streams.js';
-import { ASKED, begin, mustWait, result } from './vfs-request.js';
+import { BROKEN, brokenPipe, isBuffered, reach, readStream, streamOf, writeStream } from './streams.js';
+import { ASKED, ask, begin, mustWait, result } from './vfs-request.js';
 
 /** WASI's riflags and roflags. */
 const RECV_PEEK = 1;
@@ -42,13 +34,7 @@ const NEXT = 2;
 
 export function sock_accept(c: Caller, fd: number, flags: number, resultAddress: number): number {
   if (!isInside(c, resultAddress, 4)) return ERRNO.FAULT;
-  if (c.step === 0) {
-    begin(c, VFS_ACCEPT, fd);
-    c.message.words[SOCKET_FLAGS] = flags;
-    c.message.words[NODE] = c.streams.node;
-    if (mustWait(c)) return SUSPENDED;
-  }
-  const made = result(c);
+  const made = ask(c, VFS_ACCEPT, fd, { [SOCKET_FLAGS]: flags, [NODE]: c.streams.node });
   if (made < 0) return errnoOf(made);
   if (!isBuffered(c)) c.streams.learn(c.endpoint, made, c.message);
   c.view().setUint32(resultAddress >>> 0, made, true);
@@ -154,7 +140,7 @@ export function sock_shutdown(c: Caller, fd: number, how: number): number {
   }
   if (how < 1 || how > (SHUT_READ | SHUT_WRITE)) return ERRNO.INVAL;
   const end = reach(c, fd);
-  if (typeof end === 'number') return failed(end);
+  if (typeof end === 'number') return errnoOf(end);
   const status = end.shutDown((how & SHUT_READ) !== 0, (how & SHUT_WRITE) !== 0);
   c.streams.ends.say(end);
   return errnoOf(status);

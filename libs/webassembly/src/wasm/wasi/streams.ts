@@ -52,9 +52,6 @@ export function reach(c: Caller, fd: number): StreamEnd | number {
   return c.sleepUntil(now + ASK_AGAIN_MS, true);
 }
 
-/** What a WASI call returns for what `reach` did. */
-export const failed = (status: number): number => (status === SUSPENDED ? SUSPENDED : errnoOf(status));
-
 /** Sleeps until something has changed at the end. @returns SUSPENDED */
 export function waitFor(c: Caller, end: StreamEnd): number {
   c.streams.ends.await(end, c.endpoint);
@@ -81,7 +78,7 @@ export function writeStream(
   if (!(rights & RIGHT.FD_WRITE)) return ERRNO.NOTCAPABLE;
   let done = c.scratch[DONE]!;
   const end = reach(c, fd);
-  if (typeof end === 'number' && (end !== EINTR || done === 0)) return failed(end);
+  if (typeof end === 'number' && (end !== EINTR || done === 0)) return errnoOf(end);
   while (typeof end !== 'number') {
     const taken = end.write(gather(c, vectors, count >>> 0, done));
     if (taken > 0) done += taken;
@@ -116,7 +113,7 @@ export function readStream(
   if (!(rights & RIGHT.FD_READ)) return ERRNO.NOTCAPABLE;
   let done = c.scratch[DONE]!;
   const end = reach(c, fd);
-  if (typeof end === 'number' && (end !== EINTR || done === 0)) return failed(end);
+  if (typeof end === 'number' && (end !== EINTR || done === 0)) return errnoOf(end);
   while (typeof end !== 'number' && done < total) {
     const piece = end.peek(total - done, isPeeking ? done : 0);
     if (typeof piece !== 'number') {

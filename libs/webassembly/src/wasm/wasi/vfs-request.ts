@@ -25,6 +25,22 @@ export function result(caller: Caller): number {
   return caller.outcome < 0 ? caller.outcome : caller.message.type;
 }
 
+/** Asks VFS. `words` are by their places in the request. @returns its reply's type, or SUSPENDED. */
+export function ask(
+  c: Caller,
+  call: number,
+  fd: number,
+  words?: Readonly<Record<number, number>>,
+  data?: Uint8Array,
+): number {
+  if (c.step === 0) {
+    begin(c, call, fd);
+    for (const place in words) c.message.words[Number(place)] = words[Number(place)]!;
+    if (mustWait(c, data)) return SUSPENDED;
+  }
+  return result(c);
+}
+
 export function resultErrno(caller: Caller): number {
   return errnoOf(result(caller));
 }
