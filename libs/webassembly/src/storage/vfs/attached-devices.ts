@@ -4,13 +4,10 @@ import {
   DEV_ANNOUNCE,
   DEV_REPLY,
   DeviceAnnouncement,
-  type DeviceContacts,
-  type DeviceMoveProgress,
   DeviceRegistry,
   type DevicesHandover,
   type DiskRequest,
   EAGAIN,
-  type Endpoint,
   FIRST_ATTACHED_DEVICE,
   Message,
   putRequest,
@@ -49,12 +46,13 @@ export interface AttachedDevicesHost {
  */
 export class AttachedDevices {
   readonly #host: AttachedDevicesHost;
-  #registry: DeviceRegistry;
+  /** `restore` replaces it. */
+  registry: DeviceRegistry;
   readonly #message = new Message();
 
   constructor(host: AttachedDevicesHost) {
     this.#host = host;
-    this.#registry = this.#makeRegistry();
+    this.registry = this.#makeRegistry();
   }
 
   #makeRegistry(handover?: DevicesHandover): DeviceRegistry {
@@ -84,51 +82,31 @@ export class AttachedDevices {
     const index = SYSTASK(0) - source;
     // Processes have no such call.
     if (index < 0) return false;
-    if (type === DEV_REPLY) this.#registry.reply(index, readReply(message), data);
+    if (type === DEV_REPLY) this.registry.reply(index, readReply(message), data);
     else {
       const announcement = DeviceAnnouncement.safeParse(parse(data));
-      if (announcement.success) this.#registry.announce(index, announcement.data);
+      if (announcement.success) this.registry.announce(index, announcement.data);
       else console.error(`container ${index} announced invalid devices: ${announcement.error.message}`);
     }
     return true;
   }
 
-  nodeLost(index: number): void {
-    this.#registry.nodeLost(index);
-  }
-
-  nodeLeft(index: number): void {
-    this.#registry.nodeLeft(index);
-  }
-
   /** @returns OK: then it is to be installed; a status; or SUSPENDED. */
   open(device: number, isExclusive: boolean, request: Message, data: Uint8Array): number {
-    const status = this.#registry.open(device, isExclusive);
+    const status = this.registry.open(device, isExclusive);
     if (status === SUSPENDED) this.#host.waiting.add(device, request, data);
     return status;
   }
 
   /** Whether it cannot be opened now by one who does not wait: then why. */
   refusal(device: number): number {
-    const status = this.#registry.open(device, false);
+    const status = this.registry.open(device, false);
     return status === SUSPENDED ? 0 : status;
-  }
-
-  opened(device: number, isExclusive: boolean): void {
-    this.#registry.opened(device, isExclusive);
-  }
-
-  reopened(device: number): void {
-    this.#registry.reopened(device);
-  }
-
-  closed(device: number): void {
-    this.#registry.closed(device);
   }
 
   /** @returns the bytes, which are the caller's until the next call; 0, a status, or SUSPENDED. */
   read({ inode, flags }: Filp, length: number, request: Message, data: Uint8Array): Uint8Array | number {
-    const outcome = this.#registry.read(inode.device, length);
+    const outcome = this.registry.read(inode.device, length);
     if (outcome !== SUSPENDED) return outcome;
     if (flags & FD_NONBLOCK) return EAGAIN;
     this.#host.waiting.add(inode.device, request, data);
@@ -137,51 +115,20 @@ export class AttachedDevices {
 
   write({ inode, flags }: Filp, request: Message, data: Uint8Array): number {
     const isAtOnce = (flags & FD_NONBLOCK) !== 0;
-    const outcome = this.#registry.write(inode.device, request.source, data, isAtOnce);
+    const outcome = this.registry.write(inode.device, request.source, data, isAtOnce);
     if (outcome === SUSPENDED) this.#host.waiting.add(inode.device, request, data);
     return outcome;
   }
 
   /** @param wanted lies within the disk. @returns the bytes; the count of those written; OK; a status; or SUSPENDED. */
   transfer(device: number, wanted: DiskRequest, request: Message, data?: Uint8Array): Uint8Array | number {
-    const outcome = this.#registry.transfer(device, request.source, wanted, data);
+    const outcome = this.registry.transfer(device, request.source, wanted, data);
     if (outcome === SUSPENDED) this.#host.waiting.add(device, request, data ?? NOTHING);
     return outcome;
   }
 
-  /** See `DeviceRegistry.moveDevice`. */
-  moveDevice(device: number, to: number): DeviceMoveProgress | number {
-    return this.#registry.moveDevice(device, to);
-  }
-
-  continueCopies(): void {
-    this.#registry.continueCopies();
-  }
-
-  /** @returns bytes that can be read at once, or SUSPENDED when there are none yet. */
-  readable(device: number): number {
-    return this.#registry.readable(device);
-  }
-
-  /** `caller` waits no longer. */
-  gone(caller: Endpoint): void {
-    this.#registry.gone(caller);
-  }
-
-  handover(): DevicesHandover {
-    return this.#registry.handover();
-  }
-
-  contacts(): DeviceContacts {
-    return this.#registry.contacts();
-  }
-
-  reconnect(contacts: DeviceContacts): void {
-    this.#registry.reconnect(contacts);
-  }
-
   restore(handover: DevicesHandover): void {
-    this.#registry = this.#makeRegistry(handover);
+    this.registry = this.#makeRegistry(handover);
   }
 }
 

@@ -153,7 +153,7 @@ export class VfsControl extends FileControl {
 
   /** Closes all descriptors of the process. Idempotent. */
   detach(endpoint: Endpoint): void {
-    this.vfs.attached.gone(endpoint);
+    this.vfs.attached.registry.gone(endpoint);
     this.vfs.folders.gone(endpoint);
     this.vfs.waiting.gone(endpoint);
     const process = this.vfs.processes.get(endpoint);
@@ -195,23 +195,23 @@ export class VfsControl extends FileControl {
   }
 
   deviceContacts(): DeviceContacts {
-    return this.vfs.attached.contacts();
+    return this.vfs.attached.registry.contacts();
   }
 
   /** After `putBackWaiting`: see `DeviceRegistry.reconnect`. */
   reconnectDevices(contacts: DeviceContacts): void {
-    this.vfs.attached.reconnect(contacts);
+    this.vfs.attached.registry.reconnect(contacts);
   }
 
   /** The container is unreachable: its devices give EIO until it is back. */
   nodeLost(index: number): void {
-    this.vfs.attached.nodeLost(index);
+    this.vfs.attached.registry.nodeLost(index);
     this.vfs.folders.nodeLost(index);
     this.vfs.sockets.nodeLost(index);
   }
 
   nodeLeft(index: number): void {
-    this.vfs.attached.nodeLeft(index);
+    this.vfs.attached.registry.nodeLeft(index);
     this.vfs.folders.nodeLeft(index);
     this.vfs.sockets.nodeLost(index);
   }

@@ -90,7 +90,7 @@ export class ProcessFiles {
     let fd = Math.max(this.#firstFree, min);
     while (this.#descriptors[fd]) fd++;
     if (fd >= this.maxOpen || !this.#hasRoom) return EMFILE;
-    this.#put(fd, descriptor);
+    this.put(fd, descriptor);
     return fd;
   }
 
@@ -108,12 +108,7 @@ export class ProcessFiles {
   /** Gives the descriptor the number `to`, which is free. */
   move(from: number, to: number): void {
     const descriptor = this.remove(from)!;
-    this.#put(to, descriptor);
-  }
-
-  /** Puts a descriptor under a number of its own; it must be free. */
-  put(fd: number, descriptor: Descriptor): void {
-    this.#put(fd, descriptor);
+    this.put(to, descriptor);
   }
 
   *numbers(): Generator<number> {
@@ -123,7 +118,7 @@ export class ProcessFiles {
   /** A child's descriptors after fork: the same open files under the same numbers. */
   copyTo(child: ProcessFiles): void {
     this.passOn(child);
-    for (const fd of this.numbers()) child.#put(fd, { ...this.#descriptors[fd]! });
+    for (const fd of this.numbers()) child.put(fd, { ...this.#descriptors[fd]! });
   }
 
   /** What a child has besides descriptors. */
@@ -133,7 +128,8 @@ export class ProcessFiles {
     child.maxOpen = this.maxOpen;
   }
 
-  #put(fd: number, descriptor: Descriptor): void {
+  /** Puts a descriptor under a number of its own; it must be free. */
+  put(fd: number, descriptor: Descriptor): void {
     while (this.#descriptors.length < fd) this.#descriptors.push(null);
     this.#descriptors[fd] = descriptor;
     descriptor.filp.references++;

@@ -176,7 +176,7 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
     ),
     ram: packRam(vfs.tree),
     attachments: vfs.attachments.handover(),
-    attached: vfs.attached.handover(),
+    attached: vfs.attached.registry.handover(),
     folders: vfs.folders.handover(),
   };
 }
@@ -277,7 +277,7 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
       if (filp.references === 0) {
         tree.opened(filp.inode);
         openedPipe(filp);
-        if (isAttached(filp.inode.device)) vfs.attached.reopened(filp.inode.device);
+        if (isAttached(filp.inode.device)) vfs.attached.registry.reopened(filp.inode.device);
       }
       const preopenName = name === null ? null : new Uint8Array(Buffer.from(name, 'base64'));
       process.put(fd, { filp, rights, inheriting, preopenName, closesAtExec, isPassed });

@@ -145,7 +145,7 @@ export class VfsServer implements Server {
   onMessage(message: Message, data: Uint8Array): void {
     if (message.type === INTERRUPT_MESSAGE) {
       this.state.waiting.interrupt(message.source);
-      this.state.attached.gone(message.source);
+      this.state.attached.registry.gone(message.source);
       this.state.folders.gone(message.source);
       return;
     }
@@ -160,7 +160,7 @@ export class VfsServer implements Server {
       attached.take(message, data) || folders.take(message, data) || sockets.take(message, data);
     if (!isOfContainer) this.#serve(message, data);
     waiting.revive();
-    attached.continueCopies();
+    attached.registry.continueCopies();
   }
 
   /** @returns whether the call has its reply. */
@@ -209,7 +209,7 @@ export class VfsServer implements Server {
 
   onCancelled(caller: Endpoint): void {
     this.state.waiting.gone(caller);
-    this.state.attached.gone(caller);
+    this.state.attached.registry.gone(caller);
     this.state.folders.gone(caller);
   }
 }

@@ -67,7 +67,7 @@ export const select: VfsCall = (vfs, process, request, data) => {
         bytes = terminal.readable();
       }
     } else if (kind === POLL_READ && isAttached(descriptor.filp.inode.device) && !isDisk(descriptor.filp)) {
-      bytes = vfs.attached.readable(descriptor.filp.inode.device);
+      bytes = vfs.attached.registry.readable(descriptor.filp.inode.device);
       awaited.add(descriptor.filp.inode.device);
     } else if (kind === POLL_WRITE || descriptor.filp.inode.kind === FILE_CHARACTER_DEVICE)
       bytes = BLOCK_BYTES;

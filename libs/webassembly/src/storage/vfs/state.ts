@@ -229,7 +229,7 @@ export class VfsState {
     if (fd < 0 || !isNew) return fd;
     this.tree.opened(filp.inode);
     openedPipe(filp);
-    if (isAttached(filp.inode.device)) this.attached.opened(filp.inode.device, isExclusive);
+    if (isAttached(filp.inode.device)) this.attached.registry.opened(filp.inode.device, isExclusive);
     return fd;
   }
 
@@ -246,7 +246,7 @@ export class VfsState {
     if (filp.references > 0) return;
     unlock(this, filp);
     setRanges(this, filp.inode, filp, []);
-    if (isAttached(filp.inode.device)) this.attached.closed(filp.inode.device);
+    if (isAttached(filp.inode.device)) this.attached.registry.closed(filp.inode.device);
     closedPipe(this, filp);
     if (filp.inode instanceof SocketInode) this.sockets.closed(filp.inode.socket);
     this.tree.closed(filp.inode);

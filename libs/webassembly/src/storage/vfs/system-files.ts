@@ -150,7 +150,7 @@ export class SystemFiles {
   /** Replaces a device while it is in use; a disk is copied first. `from` and `to` are NODE/NAME. */
   moveDevice(from: string, to: string): DeviceMoveProgress {
     const numberOf = (name: string): number => this.paths.existing(`${ATTACHED_DIRECTORY}/${name}`).device;
-    const progress = this.vfs.attached.moveDevice(numberOf(from), numberOf(to));
+    const progress = this.vfs.attached.registry.moveDevice(numberOf(from), numberOf(to));
     if (typeof progress !== 'number') return progress;
     if (progress === EINVAL) {
       throw new DrvsError('InvalidInput', msg`${from} cannot be moved to ${to}`, {
