@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import {
   chmodSync,
   existsSync,
@@ -77,22 +78,6 @@ export class DataFolder {
     return join(this.path, 'drvms');
   }
 
-  get devices(): string {
-    return join(this.path, 'devices.json');
-  }
-
-  get cluster(): string {
-    return join(this.path, 'cluster.json');
-  }
-
-  get roster(): string {
-    return join(this.path, 'roster');
-  }
-
-  get modules(): string {
-    return join(this.path, 'modules');
-  }
-
   /** Of this agent among all agents of the host: names its part of the control groups. */
   scope(nodeName: string): string {
     return `${nodeName}-${hashOf(this.path).slice(0, 8)}`;
@@ -139,22 +124,16 @@ const hashOf = (path: string): string => createHash('sha256').update(path).diges
  * The lock is a socket in Linux's abstract namespace (unix(7)): it is taken in one step, leaves no file behind, and is
  * gone with the process that holds it, however that ends.
  */
-function takeLock(path: string): Promise<Server> {
-  const server = createServer((socket) => socket.destroy());
-  return new Promise((resolve, reject) => {
-    server.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EADDRINUSE') return reject(error);
-      reject(
-        new DrvsError('StateConflict', `another agent${holder(path)} uses the data folder ${path}`, {
-          hint: 'Stop that agent, or give this one another folder with DRVS_DATA.',
-        }),
-      );
-    });
-    server.listen({ path: `\0drvs-agent-${hashOf(path)}` }, () => {
-      server.unref();
-      resolve(server);
+async function takeLock(path: string): Promise<Server> {
+  const server = createServer((socket) => socket.destroy()).listen({ path: `\0drvs-agent-${hashOf(path)}` });
+  await once(server, 'listening').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EADDRINUSE') throw error;
+    throw new DrvsError('StateConflict', `another agent${holder(path)} uses the data folder ${path}`, {
+      hint: 'Stop that agent, or give this one another folder with DRVS_DATA.',
     });
   });
+  // A failed accept must not end the agent.
+  return server.on('error', () => {}).unref();
 }
 
 function holder(path: string): string {

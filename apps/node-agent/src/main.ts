@@ -55,24 +55,14 @@ async function main(): Promise<void> {
   const data = await DataFolder.open(config.data);
   const agent = await Agent.open(config, data, log);
   let isLeaving = false;
-  const leave = (how: () => Promise<void>) => () => {
-    // A second signal means it.
-    if (isLeaving) process.exit(1);
-    isLeaving = true;
-    how().catch((error: unknown) => fail(error));
-  };
-  process.on(
-    'SIGTERM',
-    leave(() => agent.leave()),
-  );
-  process.on(
-    'SIGINT',
-    leave(() => agent.leave()),
-  );
-  process.on(
-    'SIGUSR2',
-    leave(() => agent.leaveAndStopContainers(STOP_GRACE_MS)),
-  );
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2']) {
+    process.on(signal, () => {
+      // A second signal means it.
+      if (isLeaving) process.exit(1);
+      isLeaving = true;
+      (signal === 'SIGUSR2' ? agent.leaveAndStopContainers(STOP_GRACE_MS) : agent.leave()).catch(fail);
+    });
+  }
   if (config.command === 'stop-containers') await agent.stopContainers(STOP_GRACE_MS);
   else await agent.run();
   log.info('agent exiting');

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type ContainerEvent, DrvsError, msg, type RpcContext } from '@drvs/contracts';
+import { type ContainerEvent, DrvsError, msg } from '@drvs/contracts';
 import { Semaphore } from '@drvs/drvmm-core/async';
 import {
   type CgroupFindings,
@@ -63,11 +63,8 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
   const loaderMain = programBeside('loader.js');
   const privileges = detectPrivileges([containerMain, loaderMain], [data.path, data.drvms]);
   limitNode(cgroups, offered.cpuMilli, log);
-  const loader = new LazyInstrumentService(async () => {
-    const cache = new ModuleCache(data.modules, LOADER_VERSION);
-    await cache.open();
-    return new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });
-  });
+  const cache = new ModuleCache(join(data.path, 'modules'), LOADER_VERSION);
+  const loader = new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });
   const pool = new Pool(config.pool, data.drvms, log, config.quotaCommand);
   const imagePool = new ImagePool(() => {
     pool.requireUsable();
@@ -117,8 +114,8 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
   const membership: Membership = new Membership({
     nodeName,
     host,
-    file: data.cluster,
-    rosterFolder: data.roster,
+    file: join(data.path, 'cluster.json'),
+    rosterFolder: join(data.path, 'roster'),
     ports,
     taken: () => supervisor.ports(),
     log,
@@ -132,12 +129,9 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     apiHost,
     hierarchies,
     drivers,
-    devices: new DeviceAccess(data.devices, hooks.findDevice, log),
+    devices: new DeviceAccess(join(data.path, 'devices.json'), hooks.findDevice, log),
     log,
-    hooks: {
-      instrument: (params, context) => loader.handle(params, context),
-      onEvent: hooks.onEvent,
-    },
+    hooks: { instrument: loader.handle, onEvent: hooks.onEvent },
   });
   return {
     config,
@@ -156,21 +150,6 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     membership,
     supervisor,
   };
-}
-
-/** Made when first asked: an idle agent need not hold the DVOS's code. */
-class LazyInstrumentService {
-  #service: Promise<InstrumentService> | null = null;
-
-  constructor(private readonly make: () => Promise<InstrumentService>) {}
-
-  async handle(params: unknown, context: RpcContext): Promise<unknown> {
-    this.#service ??= this.make().catch((error: unknown) => {
-      this.#service = null;
-      throw error;
-    });
-    return (await this.#service).handle(params, context);
-  }
 }
 
 /** Another program of the agent's, as scripts/bundle.mjs builds them. */

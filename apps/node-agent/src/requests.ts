@@ -40,7 +40,10 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
         throw new DrvsError('InvalidInput', msg`${method}: ${field}: ${issue?.message}`, { field });
       }
       const checked = parsed.data as z.output<(typeof AgentMethods)[M]['params']>;
-      return logCall(log, checked, context, () => work(checked, context));
+      return logCall(log, checked, context, async () => {
+        const result = await work(checked, context);
+        return result === undefined ? {} : result;
+      });
     });
   serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
   serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
@@ -50,37 +53,32 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     await supervisor.stop(drvmId, graceMs);
     // The operation takes its warnings from the events of the stop, so the API must have recorded them.
     await within(CONFIRM_MS, Promise.allSettled([peer.call(CONFIRM_EVENTS, {})]));
-    return {};
   });
   serve('drvm.suspend', ({ drvmId, timeoutMs }) => supervisor.get(drvmId).suspendAndStop(timeoutMs));
-  serve('drvm.delete', async ({ drvmId }) => {
-    await supervisor.remove(drvmId);
-    return {};
-  });
+  serve('drvm.delete', ({ drvmId }) => supervisor.remove(drvmId));
   serve('pool.deleteFolder', async ({ drvmId }) => ({ wasFound: await pool.deleteFolder(drvmId) }));
   serve('pool.measure', () => pool.measure());
   serve('drvm.provision', async (spec, { signal }) => {
     await drivers.admit(spec, signal);
     await supervisor.get(spec.drvmId).provision(spec);
     await drivers.offlineStorageOf(spec.dvos, 'provision').provision(spec);
-    return {};
   });
   serve('pool.callFiles', ({ drvmId, dvos, method, params }, context) =>
     drivers.offlineStorageOf(dvos, 'callFiles').callFiles(drvmId, method, params, context),
   );
-  serve('image.upload', ({ id, offset }, { body }) => imageJobs.upload(id, offset, body).then(() => ({})));
+  serve('image.upload', ({ id, offset }, { body }) => imageJobs.upload(id, offset, body));
   serve('image.create', (creation, context) => imageJobs.create(creation, context));
-  serve('image.delete', ({ id, heirs }, { signal }) => imageJobs.delete(id, signal, heirs).then(() => ({})));
+  serve('image.delete', ({ id, heirs }, { signal }) => imageJobs.delete(id, signal, heirs));
   serve('image.check', async ({ digests, verify }, { signal }) => ({
     missing: await imageJobs.missing(digests, verify, signal),
   }));
-  serve('image.read', ({ digest }, context) => imageJobs.read(digest, context).then(() => ({})));
-  serve('image.restore', (request, { signal }) => imageJobs.restore(request, signal).then(() => ({})));
+  serve('image.read', ({ digest }, context) => imageJobs.read(digest, context));
+  serve('image.restore', (request, { signal }) => imageJobs.restore(request, signal));
   serve('environment.install', (installation, context) => environmentJobs.install(installation, context));
   serve('environment.check', async ({ version }) => ({
     isInstalled: await environmentJobs.isInstalled(version),
   }));
-  serve('environment.delete', ({ version }) => environmentJobs.delete(version).then(() => ({})));
+  serve('environment.delete', ({ version }) => environmentJobs.delete(version));
   serve('node.connect', (ticket) =>
     openDirectLink(new URL(config.apiUrl).hostname, ticket, AGENT_LINK_METHODS, (method, ...call) =>
       handlers.get(method)!(...call),
@@ -102,9 +100,9 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     await Promise.all(folders.map((path) => requireSiteFolder(path, parts.privateFolders)));
     return { hosts: await hostsOfWritableFolders(folders) };
   });
-  serve('node.checkOutbound', () => requireUplink().then(() => ({})));
+  serve('node.checkOutbound', () => requireUplink());
   serve('node.checkAddress', ({ probes, ...segment }) => checkAddress(segment, probes));
-  serve('node.echo', ({ nonce, ...address }) => echo(address, nonce).then(() => ({})));
+  serve('node.echo', ({ nonce, ...address }) => echo(address, nonce));
   serve('node.ping', ({ targets, nonce }) => Promise.all(targets.map((target) => ping(target, nonce))));
   serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
   serve('drvm.list', () => supervisor.list());
@@ -115,23 +113,15 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     requireCommand(config.shutdown);
     await supervisor.park(SHUTDOWN_GRACE_MS);
     await shutDownHost(config.shutdown, log);
-    return {};
   });
   serve('cluster.prepare', ({ authorityCertificate, number, nowMs }) =>
     membership.prepare(authorityCertificate, number, nowMs),
   );
-  serve('cluster.found', ({ epoch }) => {
-    membership.roster?.found(epoch);
-    return {};
-  });
-  serve('cluster.propose', (roster) => {
-    membership.roster?.propose(roster);
-    return {};
-  });
-  serve('cluster.join', async ({ authorityCertificate, certificate, seeds }) => {
-    await membership.join(authorityCertificate, certificate, seeds);
-    return {};
-  });
+  serve('cluster.found', ({ epoch }) => membership.roster?.found(epoch));
+  serve('cluster.propose', (roster) => membership.roster?.propose(roster));
+  serve('cluster.join', ({ authorityCertificate, certificate, seeds }) =>
+    membership.join(authorityCertificate, certificate, seeds),
+  );
   serve('node.witness', ({ targets, timeoutMs }) =>
     Promise.all(targets.map((target) => witness(target, timeoutMs))),
   );

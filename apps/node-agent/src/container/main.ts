@@ -9,6 +9,7 @@ import { createContainer } from '../kinds.js';
 import {
   API_HOST_VARIABLE,
   CONTAINER_EXIT,
+  type DrvmFolder,
   drvmFolder,
   FOLDER_ARGUMENT,
   LISTEN_ARGUMENT,
@@ -41,11 +42,8 @@ function argument(name: string): string {
 
 interface Files {
   spec: ContainerSpec;
-  keyFile: string;
+  folder: DrvmFolder;
   identity: ReturnType<typeof identityOf>;
-  socket: string;
-  events: string;
-  data: string;
   listen: { host: string; port: number };
 }
 
@@ -63,17 +61,14 @@ function readFiles(): Files {
   return {
     // Which devices it may open the agent says once it is up.
     spec: { ...spec, devices: [] },
-    keyFile: folder.key,
+    folder,
     identity: identityOf(folder.key, spec),
-    socket: folder.socket,
-    events: folder.events,
-    data: folder.data,
     listen: { host: listen.slice(0, colon), port: Number(listen.slice(colon + 1)) },
   };
 }
 
 async function run(files: Files): Promise<void> {
-  const { spec } = files;
+  const { spec, folder } = files;
   const incarnation = randomBytes(8).toString('hex');
   const transport = createTransport({
     drvmId: spec.drvmId,
@@ -87,10 +82,10 @@ async function run(files: Files): Promise<void> {
   let { identity } = files;
   const rotate = (next: ContainerSpec): void => {
     if (next.certificate === identity.certificate && next.authorityCertificate === identity.authority) return;
-    identity = identityOf(files.keyFile, next);
+    identity = identityOf(folder.key, next);
     transport.rotate(identity);
   };
-  const backlog = new EventBacklog(files.events, (error) => say(`events not stored: ${error}`));
+  const backlog = new EventBacklog(folder.events, (error) => say(`events not stored: ${error}`));
   const link: AgentLink = new AgentLink(backlog, async (method, params, context) => {
     if (method === 'container.connect')
       return openDirectLink(
@@ -108,7 +103,7 @@ async function run(files: Files): Promise<void> {
   const container = createContainer({
     spec,
     incarnation,
-    dataFolder: files.data,
+    dataFolder: folder.data,
     transport,
     forbiddenHosts: [process.env[API_HOST_VARIABLE] ?? ''].filter((host) => host !== ''),
     instrument: (sha256, module) => link.instrument(sha256, module),
@@ -143,16 +138,13 @@ async function run(files: Files): Promise<void> {
   };
   process.on('uncaughtException', failed);
   process.on('unhandledRejection', failed);
-  process.on(
-    'SIGTERM',
-    () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, 'terminated by SIGTERM').catch(failed),
-  );
-  process.on(
-    'SIGINT',
-    () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, 'terminated by SIGINT').catch(failed),
-  );
+  for (const signal of ['SIGTERM', 'SIGINT'])
+    process.on(
+      signal,
+      () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, `terminated by ${signal}`).catch(failed),
+    );
 
-  await link.listen(files.socket);
+  await link.listen(folder.socket);
   try {
     await container.start();
   } catch (error) {

@@ -30,7 +30,6 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 async function serviceOf(version = 'v1', maxBytes?: number): Promise<InstrumentService> {
   const cache = new ModuleCache(join(folder, 'modules'), version, maxBytes);
-  await cache.open();
   return new InstrumentService({
     cache,
     loaderMain: join(folder, 'main.mjs'),

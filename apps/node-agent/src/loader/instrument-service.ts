@@ -1,7 +1,9 @@
-import { spawn } from 'node:child_process';
+import { type ExecFileException, execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { availableParallelism } from 'node:os';
+import { promisify } from 'node:util';
 import { AgentServices, DrvsError, type ErrorBody, type RpcContext, withBody } from '@drvs/contracts';
+import { Semaphore } from '@drvs/drvmm-core/async';
 import type { CgroupTree } from '@drvs/dvos/host';
 import { commandInGroup, giveUpPrivileges, type Privileges } from '@drvs/dvos/host';
 import type { Log } from '../log.js';
@@ -22,6 +24,7 @@ const MAX_LOADER_PIDS = 64;
 /** Below everything else on the node: tenants' running programs come first. */
 const LOADER_CPU_WEIGHT = 25;
 const MAX_ERROR_BYTES = 64 * 1024;
+const SLOTS = availableParallelism();
 const MAX_QUEUED_PROGRAMS = 256;
 /** Programs that wait are held in the agent's memory. */
 const MAX_QUEUED_BYTES = 256 * 1024 * 1024;
@@ -33,20 +36,17 @@ export interface InstrumentSettings {
   tree: CgroupTree;
   privileges: Privileges;
   log: Log;
-  slots?: number;
 }
 
 export class InstrumentService {
   /** One run per program, however many ask for it. */
   readonly #underWay = new Map<string, Promise<Uint8Array>>();
-  readonly #freeSlots: number[];
-  readonly #queue: ((slot: number) => void)[] = [];
+  /** Each slot has its own control group. */
+  readonly #freeSlots = Array.from({ length: SLOTS }, (_, slot) => slot);
+  readonly #turns = new Semaphore(SLOTS);
   #heldBytes = 0;
 
-  constructor(private readonly settings: InstrumentSettings) {
-    const slots = settings.slots ?? availableParallelism();
-    this.#freeSlots = Array.from({ length: slots }, (_, slot) => slot);
-  }
+  constructor(private readonly settings: InstrumentSettings) {}
 
   /** The handler of AgentServices['loader.instrument']. */
   readonly handle = async (params: unknown, context: RpcContext): Promise<unknown> => {
@@ -73,10 +73,17 @@ export class InstrumentService {
   }
 
   async #runInSlot(sha256: string, module: Uint8Array): Promise<Uint8Array> {
-    if (this.#heldBytes + module.length > MAX_QUEUED_BYTES) throw this.#tooMany();
+    const waiting = Math.max(0, this.#underWay.size - SLOTS);
+    if (waiting >= MAX_QUEUED_PROGRAMS || this.#heldBytes + module.length > MAX_QUEUED_BYTES) {
+      throw new DrvsError(
+        'TooManyRequests',
+        `${waiting} programs are waiting to be instrumented on this node`,
+        { hint: 'Try again in a minute.' },
+      );
+    }
     this.#heldBytes += module.length;
     try {
-      return await this.#runWith(await this.#slot(), sha256, module);
+      return await this.#turns.run(() => this.#runWith(this.#freeSlots.pop()!, sha256, module));
     } finally {
       this.#heldBytes -= module.length;
     }
@@ -91,30 +98,8 @@ export class InstrumentService {
       await this.settings.cache.put(sha256, result);
       return result;
     } finally {
-      const next = this.#queue.shift();
-      if (next) next(slot);
-      else this.#freeSlots.push(slot);
+      this.#freeSlots.push(slot);
     }
-  }
-
-  async #slot(): Promise<number> {
-    const free = this.#freeSlots.pop();
-    if (free !== undefined) return free;
-    if (this.#queue.length >= MAX_QUEUED_PROGRAMS) {
-      throw this.#tooMany();
-    }
-    return new Promise((resolve) => this.#queue.push(resolve));
-  }
-
-  #tooMany(): DrvsError {
-    const { length } = this.#queue;
-    return new DrvsError(
-      'TooManyRequests',
-      `${length} programs are waiting to be instrumented on this node`,
-      {
-        hint: 'Try again in a minute.',
-      },
-    );
   }
 
   async #run(slot: number, module: Uint8Array): Promise<Uint8Array> {
@@ -132,67 +117,51 @@ export class InstrumentService {
       '--stack-size=4000',
       loaderMain,
     ]);
-    const child = spawn(file as string, args, {
+    const run = promisify(execFile)(file as string, args, {
       cwd: '/',
-      stdio: ['pipe', 'pipe', 'pipe'],
       env: { PATH: process.env.PATH, LANG: 'C.UTF-8', NODE_ENV: 'production' },
+      encoding: 'buffer',
+      maxBuffer: MAX_RESULT_BYTES,
+      timeout: INSTRUMENT_TIMEOUT_MS,
+      killSignal: 'SIGKILL',
     });
+    // If it ends before it has read all, its exit says why.
+    run.child.stdin?.on('error', () => {}).end(module);
     try {
-      return await new Promise<Uint8Array>((resolve, reject) => {
-        const output: Buffer[] = [];
-        let outputBytes = 0;
-        const errors: Buffer[] = [];
-        let errorBytes = 0;
-        const timer = setTimeout(() => {
-          reject(
-            new DrvsError(
-              'Timeout',
-              `instrumenting the program timed out after ${INSTRUMENT_TIMEOUT_MS / 1_000} s`,
-              {
-                hint: 'Build it smaller (-Oz), or try again when the node is less busy.',
-              },
-            ),
-          );
-        }, INSTRUMENT_TIMEOUT_MS);
-        child.stdout.on('data', (piece: Buffer) => {
-          outputBytes += piece.length;
-          if (outputBytes <= MAX_RESULT_BYTES) output.push(piece);
-          else {
-            reject(
-              new DrvsError(
-                'ProgramTooLarge',
-                `the instrumented program is larger than ${MAX_RESULT_BYTES} bytes`,
-              ),
-            );
-          }
-        });
-        child.stderr.on('data', (piece: Buffer) => {
-          errorBytes += piece.length;
-          if (errorBytes <= MAX_ERROR_BYTES) errors.push(piece);
-        });
-        child.stdin.on('error', () => {}); // It ended before it read all; its exit says why.
-        child.stdin.end(module);
-        child.once('error', (error) => reject(error));
-        child.once('close', (code, signalName) => {
-          clearTimeout(timer);
-          if (code === 0) return resolve(Buffer.concat(output));
-          if ((group?.usage().memoryKills ?? 0) > killsBefore) {
-            return reject(
-              new DrvsError(
-                'ProgramTooLarge',
-                `instrumenting the program took more than ${LOADER_MEMORY_MIB} MiB of memory`,
-                { hint: 'Build it smaller (-Oz, fewer inlined functions).' },
-              ),
-            );
-          }
-          reject(loaderError(Buffer.concat(errors).toString('utf8'), `${code ?? signalName}`));
-        });
-      });
+      return (await run).stdout;
+    } catch (error) {
+      throw explainFailure(error as Failure, (group?.usage().memoryKills ?? 0) > killsBefore);
     } finally {
-      child.kill('SIGKILL');
       await group?.remove();
     }
   }
+}
+
+type Failure = Omit<ExecFileException, 'stderr'> & { stderr: Buffer };
+
+function explainFailure(error: Failure, ranOutOfMemory: boolean): Error {
+  if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
+    return new DrvsError(
+      'ProgramTooLarge',
+      `the instrumented program is larger than ${MAX_RESULT_BYTES} bytes`,
+    );
+  // The loader could not be started.
+  if (typeof error.code === 'string') return error;
+  if (error.killed) {
+    return new DrvsError(
+      'Timeout',
+      `instrumenting the program timed out after ${INSTRUMENT_TIMEOUT_MS / 1_000} s`,
+      { hint: 'Build it smaller (-Oz), or try again when the node is less busy.' },
+    );
+  }
+  if (ranOutOfMemory) {
+    return new DrvsError(
+      'ProgramTooLarge',
+      `instrumenting the program took more than ${LOADER_MEMORY_MIB} MiB of memory`,
+      { hint: 'Build it smaller (-Oz, fewer inlined functions).' },
+    );
+  }
+  return loaderError(error.stderr.toString('utf8', 0, MAX_ERROR_BYTES), `${error.code ?? error.signal}`);
 }
 
 /** What the loader said: an ErrorBody in JSON on its last line, or anything when it crashed. */

@@ -16,6 +16,7 @@ const digest = (bytes: Uint8Array): string => createHash('sha256').update(bytes)
  */
 export class ModuleCache {
   readonly #folder: string;
+  #opened: Promise<void> | null = null;
 
   constructor(
     private readonly root: string,
@@ -26,7 +27,7 @@ export class ModuleCache {
   }
 
   /** Makes the folder and removes what other loader versions left. */
-  async open(): Promise<void> {
+  async #open(): Promise<void> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
     for (const name of await readdir(this.root)) {
       const path = join(this.root, name);
@@ -37,7 +38,13 @@ export class ModuleCache {
     }
   }
 
+  /** The first call opens the cache, so that an agent also starts on a full disk. */
   async get(sha256: string): Promise<Uint8Array | null> {
+    this.#opened ??= this.#open().catch((error: unknown) => {
+      this.#opened = null;
+      throw error;
+    });
+    await this.#opened;
     const name = (await readdir(this.#folder)).find((candidate) => candidate.startsWith(`${sha256}.`));
     if (name === undefined) return null;
     const path = join(this.#folder, name);

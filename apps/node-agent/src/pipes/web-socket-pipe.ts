@@ -23,12 +23,10 @@ export class WebSocketPipe implements FramePipe {
       else if (Array.isArray(data)) this.onFrame?.(Buffer.concat(data));
       else this.onFrame?.(data instanceof ArrayBuffer ? new Uint8Array(data) : data);
     });
-    socket.on('pong', () => {
-      this.#heardAt = performance.now();
-    });
-    socket.on('ping', () => {
-      this.#heardAt = performance.now();
-    });
+    for (const event of ['ping', 'pong'])
+      socket.on(event, () => {
+        this.#heardAt = performance.now();
+      });
     socket.on('error', (error) => this.close(error.message));
     socket.on('close', (code, reason) =>
       this.close(reason.toString() || `closed by the other end (${code})`),

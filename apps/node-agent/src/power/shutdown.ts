@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import type { Log } from '../log.js';
 
 /** The command gets so long to be refused; one that is still running then, or ended well, is believed. */
@@ -19,17 +21,13 @@ export async function shutDownHost(
   const [program = '', ...words] = command;
   log.warn({ command }, 'shutting down the host');
   const child = spawn(program, words, { stdio: 'ignore', detached: true });
-  const failure = await new Promise<string | null>((resolve) => {
-    const timer = setTimeout(() => resolve(null), refusedWithinMs);
-    const done = (why: string | null): void => {
-      clearTimeout(timer);
-      resolve(why);
-    };
-    child.on('error', (error) => done(error.message));
-    child.on('exit', (code) => done(code === 0 ? null : `it exited with code ${code}`));
-  });
+  const ended = once(child, 'exit').then(
+    ([code]) => (code === 0 ? undefined : `it exited with code ${code}`),
+    (error: Error) => error.message,
+  );
+  const failure = await within(refusedWithinMs, ended);
   child.unref();
-  if (failure === null) return;
+  if (failure === undefined) return;
   throw new DrvsError('PowerFailed', `${program} did not shut the host down: ${failure}`, {
     hint: "Run it by hand as the agent's user; it needs permission to power off the host.",
   });

@@ -3,7 +3,7 @@ import type { HostSlice } from '@drvs/dvos';
 import type { Cgroup } from '@drvs/dvos/host';
 import { usableCpus } from '@drvs/dvos/host';
 import type { Place } from './drvm-store.js';
-import { describeIsolation, launchOf } from './launch.js';
+import { launchOf } from './launch.js';
 import type { SupervisorSettings } from './settings.js';
 
 /** The control group and the host user that confine the container of one DRVM. */
@@ -77,13 +77,21 @@ export class Confinement {
     return this.slice()?.uidOf(this.spec() as ContainerSpec);
   }
 
+  /** What ContainerState.isolation says. */
   describe(spec: ContainerSpec, place: Place): string {
     const { tree, privileges } = this.settings;
-    const parts = describeIsolation(
-      { privileges, uid: this.uid(place), spec },
-      { cpu: tree.versionOf('cpu'), memory: tree.versionOf('memory'), pids: tree.versionOf('pids') },
-      usableCpus(spec.tuning?.cpus),
-    );
+    const [cpu, memory, pids] = (['cpu', 'memory', 'pids'] as const).map((name) => tree.versionOf(name));
+    const cpus = usableCpus(spec.tuning?.cpus);
+    const uid = this.uid(place);
+    const parts = [
+      `cpu: ${cpu ? `cgroup-v${cpu}` : 'fuel only'} (${spec.limits.cpuMilli}m)`,
+      `memory: ${memory ? `cgroup-v${memory}` : 'kernel of the DVOS only'} (${spec.limits.memoryMiB} MiB)`,
+    ];
+    if (cpus.length > 0) parts.push(`pinned to CPUs ${cpus.join('+')}`);
+    if (pids) parts.push(`pids: cgroup-v${pids} (${launchOf(spec).maxPids})`);
+    parts.push(`${privileges.namespaces.join('+') || "host's"} namespaces`);
+    parts.push(uid === null ? "agent's user" : `own user ${uid}`);
+    if (privileges.canGiveUpPrivileges) parts.push('no new privileges');
     return parts.concat(this.slice()?.isolation ?? []).join(', ');
   }
 }

@@ -25,15 +25,7 @@ const EXIT_EVENT_MS = 500;
 const REAPED_WITHIN_MS = 500;
 
 /** A process that runs a container. */
-export interface Running {
-  process: ProcessIdentity;
-  wrapper: ProcessIdentity | null;
-  /** The host user that it runs as; null: the agent's. */
-  uid: number | null;
-  isolation: string;
-  /** Of the DRVS that it runs. */
-  version: string;
-  startedAtMs: number;
+export interface Running extends Omit<Runtime, 'boot'> {
   link: ContainerLink | null;
   status: ContainerStatus | null;
   /** The spec that the process has. */
@@ -61,8 +53,7 @@ export class ContainerProcess {
   recorded(): Running | null {
     const runtime = this.store.exists ? this.store.runtime(bootId()) : null;
     if (runtime === null) return null;
-    const startedAtMs = Date.parse(runtime.startedAt);
-    return { ...runtime, startedAtMs, link: null, status: null, applied: null, exit: null };
+    return { ...runtime, link: null, status: null, applied: null, exit: null };
   }
 
   /** A container that an earlier agent started and that still runs, or null. */
@@ -176,7 +167,7 @@ export class ContainerProcess {
           uid: this.confinement.uid(this.store.place() as Place),
           isolation: this.confinement.describe(spec, this.store.place() as Place),
           version: installedVersion(),
-          startedAtMs: Date.now(),
+          startedAt: new Date().toISOString(),
           link: null,
           status: null,
           // Its devices and CPUs are handed to it when it is up.
@@ -274,7 +265,7 @@ export class ContainerProcess {
     }
   }
 
-  async kill(running: Pick<Running, 'process' | 'wrapper'>): Promise<void> {
+  async kill(running: Running): Promise<void> {
     signal(running.process, 'SIGKILL');
     if (!(await untilGone(running.process, KILLED_WITHIN_MS))) {
       throw new DrvsError(
@@ -300,17 +291,8 @@ export class ContainerProcess {
     throw new Error('a process from an earlier start cannot be killed');
   }
 
-  writeRuntime(running: Running): void {
-    const runtime: Runtime = {
-      boot: bootId(),
-      process: running.process,
-      wrapper: running.wrapper,
-      uid: running.uid,
-      isolation: running.isolation,
-      version: running.version,
-      startedAt: new Date(running.startedAtMs).toISOString(),
-    };
-    this.store.setRuntime(runtime);
+  writeRuntime({ process, wrapper, uid, isolation, version, startedAt }: Running): void {
+    this.store.setRuntime({ boot: bootId(), process, wrapper, uid, isolation, version, startedAt });
   }
 
   async explainDeath(running: Running, memoryKills: number): Promise<string> {

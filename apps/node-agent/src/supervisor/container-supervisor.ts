@@ -43,9 +43,9 @@ export class ContainerSupervisor {
   readonly #usage: ContainerUsage;
   readonly #watch: ContainerWatch;
   #spec: ContainerSpec | null;
-  /** During an update `#spec` is still the former one, which the watch must not apply. */
   /** The container while it is being stopped. */
   #ending: Running | null = null;
+  /** During an update `#spec` is still the former one, which the watch must not apply. */
   #isUpdating = false;
 
   constructor(

@@ -17,21 +17,7 @@ import { join } from 'node:path';
  * The agent writes all but run/ and data/, and believes nothing that lies in those two. This file is shared with the
  * container process and imports nothing heavy.
  */
-export interface DrvmFolder {
-  root: string;
-  place: string;
-  key: string;
-  spec: string;
-  wanted: string;
-  runtime: string;
-  log: string;
-  run: string;
-  socket: string;
-  events: string;
-  data: string;
-}
-
-export function drvmFolder(root: string): DrvmFolder {
+export function drvmFolder(root: string) {
   return {
     root,
     place: join(root, 'place.json'),
@@ -46,6 +32,8 @@ export function drvmFolder(root: string): DrvmFolder {
     data: join(root, 'data'),
   };
 }
+
+export type DrvmFolder = ReturnType<typeof drvmFolder>;
 
 /** The argument by which a container names its folder; also how it is found among the host's processes. */
 export const FOLDER_ARGUMENT = '--drvs-folder';

@@ -4,7 +4,6 @@ import { lstat, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ContainerSpec, FIRST_RELEASE, pemBlocks } from '@drvs/contracts';
 import { StateFile } from '@drvs/drvmm-core/storage';
-import type { ProcessIdentity } from '@drvs/dvos/host';
 import { z } from 'zod';
 import { type DrvmFolder, drvmFolder } from './drvm-folder.js';
 
@@ -36,10 +35,7 @@ export const Runtime = z.object({
   /** Of the DRVS that it runs. */
   version: z.string().default(FIRST_RELEASE),
 });
-export type Runtime = z.infer<typeof Runtime> & {
-  process: ProcessIdentity;
-  wrapper: ProcessIdentity | null;
-};
+export type Runtime = z.infer<typeof Runtime>;
 
 /** The files of one DRVM on this node (see drvm-folder.ts). */
 export class DrvmStore {

@@ -39,29 +39,3 @@ export function containerCommand(plan: LaunchPlan): string[] {
     `${plan.host}:${plan.port}`,
   ]);
 }
-
-/** What ContainerState.isolation says. */
-export function describeIsolation(
-  plan: Pick<LaunchPlan, 'privileges' | 'uid' | 'spec'>,
-  versions: { cpu: 1 | 2 | null; memory: 1 | 2 | null; pids: 1 | 2 | null },
-  cpus: readonly number[],
-): string[] {
-  const { privileges, uid, spec } = plan;
-  const { limits } = spec;
-  const parts = [
-    versions.cpu === null
-      ? `cpu: fuel only (${limits.cpuMilli}m)`
-      : `cpu: cgroup-v${versions.cpu} (${limits.cpuMilli}m)`,
-    versions.memory === null
-      ? `memory: kernel of the DVOS only (${limits.memoryMiB} MiB)`
-      : `memory: cgroup-v${versions.memory} (${limits.memoryMiB} MiB)`,
-  ];
-  if (cpus.length > 0) parts.push(`pinned to CPUs ${cpus.join('+')}`);
-  if (versions.pids !== null) parts.push(`pids: cgroup-v${versions.pids} (${launchOf(spec).maxPids})`);
-  parts.push(
-    privileges.namespaces.length > 0 ? `${privileges.namespaces.join('+')} namespaces` : "host's namespaces",
-  );
-  parts.push(uid === null ? "agent's user" : `own user ${uid}`);
-  if (privileges.canGiveUpPrivileges) parts.push('no new privileges');
-  return parts;
-}

@@ -5,7 +5,7 @@ export class Semaphore {
   constructor(private free: number) {}
 
   /** @throws the signal's reason when it aborts while waiting. */
-  async run<T>(work: () => Promise<T>, aborted: AbortSignal): Promise<T> {
+  async run<T>(work: () => Promise<T>, aborted?: AbortSignal): Promise<T> {
     await this.#enter(aborted);
     try {
       return await work();
@@ -16,8 +16,8 @@ export class Semaphore {
     }
   }
 
-  async #enter(aborted: AbortSignal): Promise<void> {
-    aborted.throwIfAborted();
+  async #enter(aborted?: AbortSignal): Promise<void> {
+    aborted?.throwIfAborted();
     if (this.free > 0) {
       this.free--;
       return;
@@ -25,13 +25,13 @@ export class Semaphore {
     await new Promise<void>((resolve, reject) => {
       const onAbort = () => {
         this.#waiting.splice(this.#waiting.indexOf(enter), 1);
-        reject(aborted.reason);
+        reject(aborted?.reason);
       };
       const enter = () => {
-        aborted.removeEventListener('abort', onAbort);
+        aborted?.removeEventListener('abort', onAbort);
         resolve();
       };
-      aborted.addEventListener('abort', onAbort, { once: true });
+      aborted?.addEventListener('abort', onAbort, { once: true });
       this.#waiting.push(enter);
     });
   }
