@@ -259,10 +259,15 @@ export function complain(message: string): void {
   warn(self + ": " + message);
 }
 
+/** Complains. @returns `code`, for the command to end with */
+export function failWith(message: string, code: i32 = 1): i32 {
+  complain(message);
+  return code;
+}
+
 /** Tells why the last call on `path` failed. @returns 1 */
 export function complainOf(path: string): i32 {
-  complain(path + ": " + reason());
-  return 1;
+  return failWith(path + ": " + reason());
 }
 
 function hintAtHelp(): void {

@@ -1,6 +1,6 @@
 // id, whoami, groups, su, passwd, useradd, userdel, groupadd: users and their groups.
 import { AccountFile } from "dvos/accounts";
-import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import { Command, complain, complainOf, failWith, Given, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { environment, variable } from "dvos/environment";
 import { EACCES, errno, ENOENT, fromStatus, reason } from "dvos/errors";
@@ -50,10 +50,7 @@ function identify(given: Given): i32 {
   const groups = new AccountFile(GROUP);
   const name = given.operands.length > 0 ? given.operands[0] : "";
   const user: string[] | null = users.named(name);
-  if (name != "" && user === null) {
-    complain("'" + name + "': no such user");
-    return 1;
-  }
+  if (name != "" && user === null) return failWith("'" + name + "': no such user");
   const uid = user === null ? (given.has("r") ? dvos.getuid() : dvos.geteuid()) : users.numberOf(name);
   const gids = groupNumbers(user, groups);
   const byName = given.has("n");
@@ -103,17 +100,13 @@ export const su = new Command("su", "[-] [USER] [-c COMMAND]", "works as another
   }
   const isLogin = words.includes("-") || words.includes("-l");
   const user = new AccountFile(PASSWD).named(name);
-  if (user === null) {
-    complain("user " + name + " does not exist");
-    return 1;
-  }
+  if (user === null) return failWith("user " + name + " does not exist");
   const password = dvos.geteuid() == 0 ? "" : readSecret("Password: ");
   if (password === null) return 1;
   const who = toBytes(name);
   const proof = toBytes(password);
   if (fromStatus(dvos.login(changetype<usize>(who), who.length - 1, changetype<usize>(proof), proof.length - 1)) < 0) {
-    complain(errno == EACCES ? "Authentication failure" : reason());
-    return 1;
+    return failWith(errno == EACCES ? "Authentication failure" : reason());
   }
   const home = field(user, HOME, "/");
   const shell = field(user, SHELL, "/bin/sh");
@@ -159,13 +152,9 @@ export const passwd = new Command("passwd", "[-d] [USER]", "changes a password",
   const first = given.has("d") ? "" : readSecret("New password: ");
   const second = given.has("d") ? "" : readSecret("Retype new password: ");
   if (former === null || first === null || second === null) return 1;
-  if (first != second || (first == "" && !given.has("d"))) {
-    complain(first == "" ? "no password was given" : "the passwords do not match");
-    return 1;
-  }
+  if (first != second || (first == "" && !given.has("d"))) return failWith(first == "" ? "no password was given" : "the passwords do not match");
   if (changePassword(name, former, first)) return 0;
-  complain(errno == ENOENT ? "user " + name + " does not exist" : errno == EACCES ? "Authentication failure" : reason());
-  return 1;
+  return failWith(errno == ENOENT ? "user " + name + " does not exist" : errno == EACCES ? "Authentication failure" : reason());
 }, `
 Of a password the DRVM keeps a salted hash by scrypt in /etc/shadow, which only root reads. Who administers the DRVM from outside, or the hosts
 of its nodes, reads all files without any password.
@@ -225,10 +214,7 @@ export const useradd = new Command("useradd", "[-u NUMBER] [-g GROUP] [-G GROUP,
   if (uid < 0) return 1;
   const wanted = given.value("g");
   let gid = wanted === null ? -1 : groups.numberOf(wanted);
-  if (wanted !== null && (gid < 0 || groups.numbered(gid) === null)) {
-    complain("group '" + wanted + "' does not exist");
-    return 1;
-  }
+  if (wanted !== null && (gid < 0 || groups.numbered(gid) === null)) return failWith("group '" + wanted + "' does not exist");
   if (wanted === null) {
     if (!isNewName(name, groups)) return 1;
     gid = groups.numbered(uid) === null ? uid : groups.freeNumber();
@@ -237,10 +223,7 @@ export const useradd = new Command("useradd", "[-u NUMBER] [-g GROUP] [-G GROUP,
   const others = given.has("G") ? given.text("G", "").split(",") : [];
   for (let i = 0; i < others.length; i++) {
     const row = groups.named(others[i]);
-    if (row === null) {
-      complain("group '" + others[i] + "' does not exist");
-      return 1;
-    }
+    if (row === null) return failWith("group '" + others[i] + "' does not exist");
     addMember(row, name);
   }
   const home = given.text("d", "/home/" + name);
@@ -267,10 +250,7 @@ export const userdel = new Command("userdel", "[-r] NAME", "removes a user", `
   const users = new AccountFile(PASSWD);
   const groups = new AccountFile(GROUP);
   const user = users.named(name);
-  if (user === null || name == "root") {
-    complain(user === null ? "user '" + name + "' does not exist" : "root stays");
-    return 1;
-  }
+  if (user === null || name == "root") return failWith(user === null ? "user '" + name + "' does not exist" : "root stays");
   if (!changePassword(name, "", "")) return complainOf(name);
   users.rows.splice(users.rows.indexOf(user), 1);
   for (let i = groups.rows.length - 1; i >= 0; i--) {
@@ -304,8 +284,7 @@ export const groupadd = new Command("groupadd", "[-g NUMBER] [-U USER,...] NAME"
   const members = given.has("U") ? given.text("U", "").split(",") : [];
   for (let i = 0; i < members.length; i++) {
     if (users.named(members[i]) !== null) continue;
-    complain("user '" + members[i] + "' does not exist");
-    return 1;
+    return failWith("user '" + members[i] + "' does not exist");
   }
   groups.rows.push([name, "x", gid.toString(), members.join(",")]);
   return groups.save() ? 0 : complainOf(GROUP);

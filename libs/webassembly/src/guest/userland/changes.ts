@@ -1,5 +1,5 @@
 // cp, mv, rm, mkdir, rmdir, ln, touch: what changes the tree of files.
-import { Command, complain, Given, missingOperand, misused, self } from "dvos/command";
+import { Command, complain, failWith, Given, missingOperand, misused, self } from "dvos/command";
 import { EEXIST, EISDIR, ENOENT, errno, EXDEV, reason } from "dvos/errors";
 import {
   changeMode, changeOwner, close, currentUmask, CREATE, DIRECTORY, isDirectory, LINK, link, list, makeDirectories, makeDirectory, open, ownershipOf, READ, readLink,
@@ -38,18 +38,14 @@ function eachInto(given: Given, act: (from: string, to: string, given: Given) =>
   }
   const target = into !== null ? into : names.pop();
   const isInto = into !== null || (!given.has("T") && isDirectory(target));
-  if (!isInto && names.length > 1) {
-    complain("target '" + target + "': " + (status(target) === null ? "No such file or directory" : "Not a directory"));
-    return 1;
-  }
+  if (!isInto && names.length > 1) return failWith("target '" + target + "': " + (status(target) === null ? "No such file or directory" : "Not a directory"));
   let code = 0;
   const sources = new Map<string, string>();
   for (let i = 0; i < names.length; i++) {
     const name = baseName(names[i]);
     const to = isInto && name != ".." ? join(target, name) : target;
     if (sources.has(to) && sources.get(to) != names[i] && !isDirectory(to) && given.lastOf("in") == "") {
-      complain("will not overwrite just-created '" + to + "' with '" + names[i] + "'");
-      code = 1;
+      code = failWith("will not overwrite just-created '" + to + "' with '" + names[i] + "'");
     } else if (act(names[i], to, given) == 0) sources.set(to, names[i]);
     else code = 1;
   }
@@ -82,10 +78,7 @@ export function copyOwnership(from: string, to: string): void {
 
 function copyBytes(from: string, to: string, given: Given): i32 {
   const source = open(from, READ);
-  if (source < 0) {
-    complain("cannot open '" + from + "' for reading: " + reason());
-    return 1;
-  }
+  if (source < 0) return failWith("cannot open '" + from + "' for reading: " + reason());
   const isNew = status(to) === null;
   let fd = open(to, REPLACE);
   if (fd < 0 && given.has("f") && removeFile(to)) fd = open(to, REPLACE);
@@ -106,8 +99,7 @@ function copyBytes(from: string, to: string, given: Given): i32 {
   close(source);
   close(fd);
   if (!input.hasFailed) return 0;
-  complain("error reading '" + from + "': " + reason());
-  return 1;
+  return failWith("error reading '" + from + "': " + reason());
 }
 
 const copied = new HardLinks();
@@ -115,41 +107,27 @@ const copied = new HardLinks();
 function copy(from: string, to: string, given: Given): i32 {
   const isDeep = given.has("r") || given.has("R") || given.has("a");
   const found = status(from, !isDeep);
-  if (found === null) {
-    complain("cannot stat '" + from + "': " + reason());
-    return 1;
-  }
+  if (found === null) return failWith("cannot stat '" + from + "': " + reason());
   const there = status(to);
-  if (there !== null && (there.isSameAs(found) || leadsTo(from, to))) {
-    complain("'" + from + "' and '" + to + "' are the same file");
-    return 1;
-  }
+  if (there !== null && (there.isSameAs(found) || leadsTo(from, to))) return failWith("'" + from + "' and '" + to + "' are the same file");
   let code = 0;
   if (found.isDirectory) {
-    if (!isDeep) {
-      complain("-r not specified; omitting directory '" + from + "'");
-      return 1;
-    }
+    if (!isDeep) return failWith("-r not specified; omitting directory '" + from + "'");
     if (there === null ? !makeDirectory(to) : !there.isDirectory) {
-      complain(there === null ? "cannot create directory '" + to + "': " + reason() : "cannot overwrite non-directory '" + to + "' with directory '" + from + "'");
-      return 1;
+      return failWith(there === null ? "cannot create directory '" + to + "': " + reason() : "cannot overwrite non-directory '" + to + "' with directory '" + from + "'");
     }
     // It has yet to be filled.
     if (there === null) copyMode(from, to, 0o700);
     if (there === null && given.has("v")) out.line("'" + from + "' -> '" + to + "'");
     const made = status(to)!;
     const entries = list(from);
-    if (entries === null) {
-      complain("cannot access '" + from + "': " + reason());
-      return 1;
-    }
+    if (entries === null) return failWith("cannot access '" + from + "': " + reason());
     for (let i = 0; i < entries.length; i++) {
       const path = join(from, entries[i].name);
       const inner = status(path, false);
       // A directory copied into itself would never end.
       if (inner !== null && inner.isSameAs(made)) {
-        complain("cannot copy a directory, '" + from + "', into itself, '" + to + "'");
-        code = 1;
+        code = failWith("cannot copy a directory, '" + from + "', into itself, '" + to + "'");
       } else code |= copy(path, join(to, entries[i].name), given);
     }
   } else if (found.kind == LINK) {
@@ -158,15 +136,9 @@ function copy(from: string, to: string, given: Given): i32 {
       if (isKept(to, given.lastOf("in"))) return 0;
       removeFile(to);
     }
-    if (target === null || !symbolicLink(target, to)) {
-      complain("cannot create symbolic link '" + to + "': " + reason());
-      return 1;
-    }
+    if (target === null || !symbolicLink(target, to)) return failWith("cannot create symbolic link '" + to + "': " + reason());
   } else {
-    if (there !== null && there.isDirectory) {
-      complain("cannot overwrite directory '" + to + "' with non-directory");
-      return 1;
-    }
+    if (there !== null && there.isDirectory) return failWith("cannot overwrite directory '" + to + "' with non-directory");
     if (there !== null && isKept(to, given.lastOf("in"))) return 0;
     const first = given.has("a") ? copied.earlierName(found, to) : null;
     if (first === null || !link(first, to)) code = copyBytes(from, to, given);
@@ -202,28 +174,16 @@ export const mv = new Command("mv", "[-finv] SOURCE... TARGET", "moves or rename
   -v, --verbose  tells of each file
 `, (given: Given): i32 => eachInto(given, (from: string, to: string, given: Given): i32 => {
   const found = status(from, false);
-  if (found === null) {
-    complain("cannot stat '" + from + "': " + reason());
-    return 1;
-  }
+  if (found === null) return failWith("cannot stat '" + from + "': " + reason());
   const there = status(to, false);
   if (there !== null) {
-    if (there.isSameAs(found) || leadsTo(from, to)) {
-      complain("'" + from + "' and '" + to + "' are the same file");
-      return 1;
-    }
-    if (there.isDirectory && !found.isDirectory) {
-      complain("cannot overwrite directory '" + to + "' with non-directory");
-      return 1;
-    }
+    if (there.isSameAs(found) || leadsTo(from, to)) return failWith("'" + from + "' and '" + to + "' are the same file");
+    if (there.isDirectory && !found.isDirectory) return failWith("cannot overwrite directory '" + to + "' with non-directory");
     if (isKept(to, given.lastOf("fin"))) return 0;
   }
   if (given.has("v")) out.line("renamed '" + from + "' -> '" + to + "'");
   if (rename(from, to)) return 0;
-  if (errno != EXDEV) {
-    complain("cannot move '" + from + "' to '" + to + "': " + reason());
-    return 1;
-  }
+  if (errno != EXDEV) return failWith("cannot move '" + from + "' to '" + to + "': " + reason());
   // Between directories given one by one: a copy, and then the source goes.
   given.keys.push("a");
   given.values.push("");
@@ -271,13 +231,11 @@ export const rm = new Command("rm", "[-dfirv] FILE...", "removes files", `
     const path = given.operands[i];
     const last = baseName(path);
     if (last == "." || last == "..") {
-      complain("refusing to remove '.' or '..' directory: skipping '" + path + "'");
-      code = 1;
+      code = failWith("refusing to remove '.' or '..' directory: skipping '" + path + "'");
       continue;
     }
     if (last == "/" && isDeep) {
-      complain("it is dangerous to operate recursively on '/'");
-      code = 1;
+      code = failWith("it is dangerous to operate recursively on '/'");
       continue;
     }
     const found = status(path, false);
@@ -310,8 +268,7 @@ export const mkdir = new Command("mkdir", "[-pv] [-m MODE] DIRECTORY...", "makes
       if (given.has("v")) missing.forEach((made) => out.line("mkdir: created directory '" + made + "'"));
       continue;
     }
-    complain("cannot create directory '" + path + "': " + reason());
-    code = 1;
+    code = failWith("cannot create directory '" + path + "': " + reason());
   }
   return code;
 });
@@ -324,8 +281,7 @@ export const rmdir = new Command("rmdir", "[-p] DIRECTORY...", "removes empty di
   for (let i = 0; i < given.operands.length; i++) {
     for (let path = given.operands[i]; path == given.operands[i] || (path != "." && path != "/"); path = folderName(path)) {
       if (!removeDirectory(path)) {
-        complain("failed to remove '" + path + "': " + reason());
-        code = 1;
+        code = failWith("failed to remove '" + path + "': " + reason());
         break;
       }
       if (!given.has("p")) break;
@@ -349,10 +305,7 @@ export const ln = new Command("ln", "[-fsv] TARGET... [NAME]", "gives files furt
     if (given.keys.length > given.values.length) given.values.push("");
   }
   return eachInto(given, (from: string, to: string, given: Given): i32 => {
-    if (given.has("f") && leadsTo(from, to)) {
-      complain("'" + from + "' and '" + to + "' are the same file");
-      return 1;
-    }
+    if (given.has("f") && leadsTo(from, to)) return failWith("'" + from + "' and '" + to + "' are the same file");
     if (given.has("f") && (given.has("s") || status(from, false) !== null)) removeFile(to);
     if (given.has("s") ? symbolicLink(from, to) : link(from, to)) {
       if (given.has("v")) out.line("'" + to + (given.has("s") ? "' -> '" : "' => '") + from + "'");
@@ -378,18 +331,12 @@ export const touch = new Command("touch", "[-acm] [-d TIME | -r FILE] FILE...", 
   if (told !== null) {
     accessed = parseMoment(told, requiredZone());
     if (accessed < -1) return misused("times before 1970 are not supported");
-    if (accessed == -1) {
-      complain("invalid date format '" + told + "'");
-      return 1;
-    }
+    if (accessed == -1) return failWith("invalid date format '" + told + "'");
   }
   let modified = accessed;
   if (other !== null && told === null) {
     const found = status(other);
-    if (found === null) {
-      complain("failed to get attributes of '" + other + "': " + reason());
-      return 1;
-    }
+    if (found === null) return failWith("failed to get attributes of '" + other + "': " + reason());
     accessed = found.accessed;
     modified = found.modified;
   }
@@ -402,15 +349,13 @@ export const touch = new Command("touch", "[-acm] [-d TIME | -r FILE] FILE...", 
       if (given.has("c")) continue;
       const fd = open(path, WRITE | CREATE);
       if (fd < 0) {
-        complain("cannot touch '" + path + "': " + reason());
-        code = 1;
+        code = failWith("cannot touch '" + path + "': " + reason());
         continue;
       }
       close(fd);
     }
     if (setTimes(path, accessed, modified)) continue;
-    complain("setting times of '" + path + "': " + reason());
-    code = 1;
+    code = failWith("setting times of '" + path + "': " + reason());
   }
   return code;
 });

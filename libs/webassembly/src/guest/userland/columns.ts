@@ -1,5 +1,5 @@
 // tac, nl, paste, comm, fold, split: the lines of files in another arrangement.
-import { Command, complain, complainOf, Given, missingOperand, misused, wholeNumber } from "dvos/command";
+import { Command, complainOf, failWith, Given, missingOperand, misused, wholeNumber } from "dvos/command";
 import { close, open, REPLACE, status, statusOf } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output } from "dvos/output";
@@ -116,10 +116,7 @@ export const comm = new Command("comm", "[-123] FILE FILE", "compares two sorted
     if (order >= 0) b = second.line();
     if ((a !== null && a < printed) || (b !== null && b < printed)) isSorted = false;
   }
-  if (!isSorted && !isPaired) {
-    complain("input is not in sorted order");
-    return 1;
-  }
+  if (!isSorted && !isPaired) return failWith("input is not in sorted order");
   return closeInput(first, given.operands[0]) | closeInput(second, given.operands[1]);
 });
 
@@ -176,10 +173,7 @@ export const split = new Command("split", "[-l COUNT | -b SIZE] [FILE [PREFIX]]"
   const input = openInput(name);
   if (input === null) return 1;
   for (let number = 0; input.fill(); number++) {
-    if (number == 26 * 26) {
-      complain("there are no names left for more files");
-      return 1;
-    }
+    if (number == 26 * 26) return failWith("there are no names left for more files");
     const path = prefix + suffixOf(number);
     const there = status(path);
     if (there !== null && name != "-" && there.isSameAs(statusOf(input.fd)!)) return misused("'" + path + "' would overwrite the input");

@@ -1,5 +1,5 @@
 // ds: names and values that programs of the DRVM share. service: the system's servers.
-import { Command, complain, Given, missingOperand, misused, wholeNumber } from "dvos/command";
+import { Command, complain, failWith, Given, missingOperand, misused, wholeNumber } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { EINVAL, ENOENT, ENOSYS, errno, fromStatus, reason } from "dvos/errors";
 import { Input } from "dvos/input";
@@ -58,8 +58,7 @@ function watch(prefix: string, room: usize): i32 {
 }
 
 function failed(name: string): i32 {
-  complain(name + ": " + (errno == ENOENT ? "no such name" : reason()));
-  return 1;
+  return failWith(name + ": " + (errno == ENOENT ? "no such name" : reason()));
 }
 
 export const ds = new Command("ds", "put NAME VALUE... | get NAME... | delete NAME... | list [PREFIX] | watch [PREFIX]", "keeps names and values that all programs share", "", (given: Given): i32 => {
@@ -99,10 +98,7 @@ export const service = new Command("service", "[restart NAME]", "lists the serve
   const wanted = words.length == 2 && words[0] == "restart" ? words[1].toUpperCase() : "";
   if (words.length > 0 && wanted == "") return misused("restart and the name of a server are needed");
   const fd = open("/proc/services", READ);
-  if (fd < 0) {
-    complain("/proc/services: " + reason());
-    return 1;
-  }
+  if (fd < 0) return failWith("/proc/services: " + reason());
   const input = new Input(fd);
   if (wanted == "") out.line("SERVER     RESTARTS  LAST FAILURE");
   for (let line = input.line(); line !== null; line = input.line()) {
@@ -114,13 +110,11 @@ export const service = new Command("service", "[restart NAME]", "lists the serve
       store<i32>(message, <i32>I32.parseInt(fields[0]), 8);
       const status = fromStatus(dvos.sendrec(RS, message));
       if (status >= 0 && fromStatus(load<i32>(message, 4)) >= 0) return 0;
-      complain(words[1] + ": " + reason());
-      return 1;
+      return failWith(words[1] + ": " + reason());
     }
   }
   if (wanted == "") return 0;
-  complain("there is no server " + words[1] + "; service lists them");
-  return 1;
+  return failWith("there is no server " + words[1] + "; service lists them");
 }, `
 A server that crashes, hangs or answers nonsense is started again by itself; programs wait for a moment and go on.
 `).raw();
@@ -143,10 +137,7 @@ export const fleet = new Command("fleet", "[NUMBER]", "lists the instances of ea
   if (given.operands.length > 1) return misused("one number is wanted");
   if (given.operands.length == 1) return setInstances(given.operands[0]);
   const fd = open("/proc/fleets", READ);
-  if (fd < 0) {
-    complain("/proc/fleets: " + reason());
-    return 1;
-  }
+  if (fd < 0) return failWith("/proc/fleets: " + reason());
   const input = new Input(fd);
   out.line("SERVER  NODE            ROLE      LAG   ANSWERED");
   for (let line = input.line(); line !== null; line = input.line()) {

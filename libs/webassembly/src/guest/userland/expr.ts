@@ -1,5 +1,5 @@
 // expr: the expressions of POSIX, an operand or operator in each argument.
-import { Command, complain, Given } from "dvos/command";
+import { Command, failWith, Given } from "dvos/command";
 import { out } from "dvos/output";
 import { Regex } from "dvos/regex";
 import { parseWhole } from "dvos/text";
@@ -87,10 +87,7 @@ class Expression {
 export const expr = new Command("expr", "EXPRESSION", "prints the value of an expression", "", (given: Given): i32 => {
   const expression = new Expression(given.operands);
   const value = expression.whole();
-  if (expression.error != "") {
-    complain(expression.error);
-    return 2;
-  }
+  if (expression.error != "") return failWith(expression.error, 2);
   out.line(value);
   return isTrue(value) ? 0 : 1;
 }, `

@@ -1,5 +1,5 @@
 // cut, tr: parts of lines, and characters for others.
-import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import { Command, complain, failWith, Given, missingOperand, misused } from "dvos/command";
 import { Input } from "dvos/input";
 import { out } from "dvos/output";
 import { asByteUnits, characterEnd, charactersOf, isDigit, joined, parseWhole } from "dvos/text";
@@ -76,10 +76,7 @@ export const cut = new Command("cut", "(-f LIST [-d CHARACTER] | -c LIST) [FILE.
   const wanted = ranges(fields !== null ? fields : characters!);
   if (wanted.length == 0) return 1;
   const delimiter = given.text("d", "\t");
-  if (delimiter.length != 1) {
-    complain("the delimiter must be a single character");
-    return 1;
-  }
+  if (delimiter.length != 1) return failWith("the delimiter must be a single character");
   const joint = given.text("output-delimiter", fields === null ? "" : delimiter);
   const complement = given.has("complement");
   const inputs = new Inputs(orStandardInput(given.operands));
@@ -224,10 +221,7 @@ export const tr = new Command("tr", "[-cds] SET [SET]", "replaces or deletes cha
   if (first === null) return 1;
   const second = sets.length > 1 ? characters(sets[1], first.length) : null;
   if (sets.length > 1 && second === null) return 1;
-  if (second !== null && second.length == 0 && !deletes) {
-    complain("when not truncating set1, string2 must be non-empty");
-    return 1;
-  }
+  if (second !== null && second.length == 0 && !deletes) return failWith("when not truncating set1, string2 must be non-empty");
   const squeezed = second !== null ? second : first;
   const translates = second !== null && !deletes;
   const input = new Input(STDIN);

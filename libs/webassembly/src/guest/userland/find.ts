@@ -1,5 +1,5 @@
 // find: files in a tree, by what is asked of them.
-import { Command, complain, Given, misused, wholeNumber } from "dvos/command";
+import { Command, complain, failWith, Given, misused, wholeNumber } from "dvos/command";
 import { reason } from "dvos/errors";
 import { DIRECTORY, list, REGULAR, removeDirectory, removeFile, status, Status } from "dvos/files";
 import { out } from "dvos/output";
@@ -96,8 +96,7 @@ class Term {
     } else if (name == "-delete") {
       if (found.path == ".") return true;
       if (about.isDirectory ? removeDirectory(found.path) : removeFile(found.path)) return true;
-      complain("cannot delete '" + found.path + "': " + reason());
-      code = 1;
+      code = failWith("cannot delete '" + found.path + "': " + reason());
       return false;
     }
     return true;
@@ -237,8 +236,7 @@ class Expression {
 function walk(path: string, depth: i32, expression: Term): void {
   const about = status(path, false);
   if (about === null) {
-    complain("'" + path + "': " + reason());
-    code = 1;
+    code = failWith("'" + path + "': " + reason());
     return;
   }
   const found = new Found(path, about, depth);
@@ -246,8 +244,7 @@ function walk(path: string, depth: i32, expression: Term): void {
   if (about.isDirectory && !found.isPruned && depth < most) {
     const entries = list(path);
     if (entries === null) {
-      complain("'" + path + "': " + reason());
-      code = 1;
+      code = failWith("'" + path + "': " + reason());
     } else for (let i = 0; i < entries.length; i++) walk(join(path, entries[i].name), depth + 1, expression);
   }
   if (isDeepFirst) judge(found, expression);
@@ -270,10 +267,7 @@ export const find = new Command("find", "[PATH...] [EXPRESSION]", "finds files i
   if (paths.length == 0) paths.push(".");
   const expression = new Expression(words);
   const term = words.length == 0 ? new Term("-true") : expression.either();
-  if (!expression.isBroken && expression.at < words.length) {
-    complain("unexpected '" + words[expression.at] + "'");
-    return 1;
-  }
+  if (!expression.isBroken && expression.at < words.length) return failWith("unexpected '" + words[expression.at] + "'");
   if (expression.isBroken) return 1;
   if (words.includes("-delete") && words.includes("-prune") && !words.includes("-depth")) return misused("-delete implies -depth, with which -prune protects nothing");
   for (let i = 0; i < paths.length; i++) walk(paths[i], 0, term);

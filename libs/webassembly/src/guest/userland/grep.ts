@@ -1,5 +1,5 @@
 // grep: lines that match a pattern.
-import { Command, complain, Given, misused, wholeNumber } from "dvos/command";
+import { Command, complain, failWith, Given, misused, wholeNumber } from "dvos/command";
 import { reason } from "dvos/errors";
 import { DIRECTORY, Entry, isDirectory, LINK, list, REGULAR } from "dvos/files";
 import { Input } from "dvos/input";
@@ -226,10 +226,7 @@ export const grep = new Command("grep", "[-E | -F] [OPTION...] PATTERN [FILE...]
   }
   if (files.code != 0) return TROUBLE;
   if (texts.length == 0 && !given.has("f")) {
-    if (given.operands.length == 0) {
-      complain("a pattern is missing; see grep --help");
-      return TROUBLE;
-    }
+    if (given.operands.length == 0) return failWith("a pattern is missing; see grep --help", TROUBLE);
     texts = [given.operands.shift()];
   }
   const search = new Search(given);
@@ -238,10 +235,7 @@ export const grep = new Command("grep", "[-E | -F] [OPTION...] PATTERN [FILE...]
     for (let k = 0; k < lines.length; k++) {
       const isPlain = given.has("F");
       const regex = new Regex(isPlain ? quoted(lines[k]) : lines[k], isPlain || given.has("E"), given.has("i"));
-      if (regex.error != "") {
-        complain(regex.error);
-        return TROUBLE;
-      }
+      if (regex.error != "") return failWith(regex.error, TROUBLE);
       search.patterns.push(regex);
     }
   }

@@ -1,6 +1,6 @@
 // ls: what is in directories.
 import { AccountFile } from "dvos/accounts";
-import { Command, complain, Given, misused } from "dvos/command";
+import { Command, complain, failWith, Given, misused } from "dvos/command";
 import { reason } from "dvos/errors";
 import { DIRECTORY, LINK, list, ownershipOf, readLink, REGULAR, status, Status } from "dvos/files";
 import { out } from "dvos/output";
@@ -238,8 +238,7 @@ export const ls = new Command("ls", "[-aAdFhilnrRSt1] [FILE...]", "lists what is
     let found = status(names[i], !isLong() && !g.has("d") && !g.has("F"));
     if (found === null) found = status(names[i], false);
     if (found === null) {
-      complain("cannot access '" + names[i] + "': " + reason());
-      code = 2;
+      code = failWith("cannot access '" + names[i] + "': " + reason(), 2);
       continue;
     }
     const item = itemOf(names[i], names[i], found.kind);

@@ -1,5 +1,5 @@
 // help, man: the manual, made of the same lines as --help.
-import { Command, complain, Given, sentence } from "dvos/command";
+import { Command, failWith, Given, sentence } from "dvos/command";
 import { out } from "dvos/output";
 import { commands, commandOf } from "./registry";
 import { Builtin, builtinOf, builtins } from "./shell/builtin";
@@ -26,8 +26,7 @@ function explain(name: string): i32 {
     putBuiltin(builtin);
     return 0;
   }
-  complain("there is no command '" + name + "'");
-  return 1;
+  return failWith("there is no command '" + name + "'");
 }
 
 function putBuiltin(builtin: Builtin): void {
@@ -54,10 +53,7 @@ function putManual(command: Command): void {
 export const man = new Command("man", "[-k] COMMAND...", "prints the manual of a command", `
   -k, --apropos  the commands whose summary has the word
 `, (given: Given): i32 => {
-  if (given.operands.length == 0) {
-    complain("what manual page do you want? help lists them");
-    return 1;
-  }
+  if (given.operands.length == 0) return failWith("what manual page do you want? help lists them");
   let code = 0;
   for (let i = 0; i < given.operands.length; i++) {
     const name = given.operands[i];
@@ -72,10 +68,7 @@ export const man = new Command("man", "[-k] COMMAND...", "prints the manual of a
     const builtin = builtinOf(name);
     if (command !== null) putManual(command);
     else if (builtin !== null) putBuiltin(builtin);
-    else {
-      complain("no manual entry for " + name);
-      code = 16;
-    }
+    else code = failWith("no manual entry for " + name, 16);
   }
   return code;
 });

@@ -1,6 +1,6 @@
 // timeout, nohup, pgrep, pkill: programs that are watched, let alone, and found.
 import { AccountFile } from "dvos/accounts";
-import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import { Command, complain, failWith, Given, missingOperand, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { environment, variable } from "dvos/environment";
 import { ENOENT, errno, fromStatus, reason } from "dvos/errors";
@@ -135,8 +135,7 @@ function killUser(name: string, signal: i32): i32 {
   if (uid < 0) return misused("user " + name + " does not exist");
   if (uid == 0) return misused("root's signal would reach the processes of all users; kill -SIGNAL -1 does that");
   if (fromStatus(dvos.setuid(uid)) >= 0) return dvos.kill(-1, signal) < 0 ? 1 : 0;
-  complain(name + ": " + reason());
-  return 1;
+  return failWith(name + ": " + reason());
 }
 
 export const pkill = new Command("pkill", "[-fx] [-s SIGNAL | -NUMBER] PATTERN | -u USER", "sends a signal to processes by name, on all nodes", MATCHING + `

@@ -1,6 +1,6 @@
 // Modes of files in letters; chmod, chown, chgrp.
 import { AccountFile } from "dvos/accounts";
-import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import { Command, complainOf, failWith, Given, misused } from "dvos/command";
 import { reason } from "dvos/errors";
 import { changeMode, changeOwner, currentUmask, DIRECTORY, isDirectory, LINK, list, ownershipOf, status } from "dvos/files";
 import { join } from "dvos/paths";
@@ -63,15 +63,9 @@ export function parseMode(text: string, former: i32, isFolder: bool, mask: i32 =
 
 function change(path: string, text: string, isDeep: bool): i32 {
   const former = ownershipOf(path);
-  if (former === null) {
-    complain("cannot access '" + path + "': " + reason());
-    return 1;
-  }
+  if (former === null) return failWith("cannot access '" + path + "': " + reason());
   const isFolder = isDirectory(path);
-  if (!changeMode(path, parseMode(text, former.mode, isFolder, currentUmask()))) {
-    complain("changing permissions of '" + path + "': " + reason());
-    return 1;
-  }
+  if (!changeMode(path, parseMode(text, former.mode, isFolder, currentUmask()))) return failWith("changing permissions of '" + path + "': " + reason());
   let code = 0;
   const entries = isDeep && isFolder ? list(path) : null;
   if (isDeep && isFolder && entries === null) return complainOf(path);
@@ -104,8 +98,7 @@ function give(path: string, uid: i32, gid: i32, isDeep: bool, follows: bool): i3
   // Whoever gives a directory away may not look into it any more.
   if (entries !== null) for (let i = 0; i < entries.length; i++) code |= give(join(path, entries[i].name), uid, gid, entries[i].kind == DIRECTORY, false);
   if (changeOwner(path, uid, gid, follows)) return code;
-  complain("changing ownership of '" + path + "': " + reason());
-  return 1;
+  return failWith("changing ownership of '" + path + "': " + reason());
 }
 
 /** `OWNER`, `OWNER:GROUP`, `OWNER:` (with the owner's own group) or `:GROUP`. */

@@ -1,5 +1,5 @@
 // readlink, realpath, mktemp, stat: what there is about names of files.
-import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
+import { Command, complainOf, failWith, Given, missingOperand, misused } from "dvos/command";
 import { AccountFile } from "dvos/accounts";
 import { EEXIST, ENOENT, errno, reason, succeeded } from "dvos/errors";
 import { close, CREATE, DIRECTORY, EXCLUSIVE, LINK, makeDirectory, open, ownershipOf, readLink, REGULAR, status, WRITE } from "dvos/files";
@@ -113,8 +113,7 @@ export const mktemp = new Command("mktemp", "[-d] [-p DIRECTORY] [TEMPLATE]", "m
     }
     if (errno != EEXIST) break;
   }
-  complain("cannot create '" + template + "': " + reason());
-  return 1;
+  return failWith("cannot create '" + template + "': " + reason());
 }, `
 The X's at the end of the TEMPLATE become letters that nobody knows before. Only its owner may use what it makes.
 `).takingAtMost(1);
@@ -132,10 +131,7 @@ export const stat = new Command("stat", "[-L] [-c FORMAT] FILE...", "tells what 
   for (let i = 0; i < given.operands.length; i++) {
     const line = described(given.operands[i], given.text("c", "%n: %F, %s bytes, %A (%a) %U:%G, inode %i, links %h, changed %y"), given.has("L"));
     if (line !== null) out.line(line);
-    else {
-      complain("cannot stat '" + given.operands[i] + "': " + reason());
-      code = 1;
-    }
+    else code = failWith("cannot stat '" + given.operands[i] + "': " + reason());
   }
   return code;
 });

@@ -1,5 +1,5 @@
 // nc, wget: what passes between programs, and from hosts outside where the DRVM may reach them.
-import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import { Command, complain, complainOf, failWith, Given, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { EACCES, errno, fromStatus, reason } from "dvos/errors";
 import { close, open, REPLACE, status } from "dvos/files";
@@ -167,8 +167,7 @@ function save(input: Input, answer: Answer, path: string): i32 {
   }
   if (target != STDOUT) close(target);
   if (input.hasFailed || (answer.length >= 0 && got < answer.length)) {
-    complain("the connection ended after " + got.toString() + " bytes of " + answer.length.toString());
-    return 1;
+    return failWith("the connection ended after " + got.toString() + " bytes of " + answer.length.toString());
   }
   return 0;
 }
@@ -189,10 +188,7 @@ export const wget = new Command("wget", "URL", "fetches a file by HTTP", `
     if (writeAll(fd, changetype<usize>(asked), asked.length - 1) != 0) return complainOf(address.host);
     const input = new Input(fd);
     const answer = Answer.read(input);
-    if (answer === null) {
-      complain(address.host + " does not answer by HTTP");
-      return 1;
-    }
+    if (answer === null) return failWith(address.host + " does not answer by HTTP");
     if (answer.status >= 300 && answer.status < 400 && answer.location != "") {
       url = answer.location.startsWith("/") ? HTTP + host + answer.location : answer.location;
       close(fd);
@@ -208,8 +204,7 @@ export const wget = new Command("wget", "URL", "fetches a file by HTTP", `
     if (code == 0 && path != "-" && !given.has("q")) warn("'" + path + "' saved");
     return code;
   }
-  complain("too many redirections");
-  return 1;
+  return failWith("too many redirections");
 }, `
 Hosts outside the DRVM are reached when it was granted that: drvs drvm network. There is no HTTPS.
 `);

@@ -1,5 +1,5 @@
 // printf: text by a format.
-import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import { Command, failWith, Given, missingOperand, misused } from "dvos/command";
 import { out } from "dvos/output";
 import { isDigit } from "dvos/text";
 import { hasStop, unescape, Unescaper } from "./escapes";
@@ -14,8 +14,7 @@ function whole(text: string): i64 {
   if (text.charAt(0) == "'" || text.charAt(0) == "\"") return text.length > 1 ? text.codePointAt(1) : 0;
   const value = parseInteger(text.trimStart());
   if (value == i64.MIN_VALUE) {
-    complain("'" + text + "': expected a numeric value");
-    code = 1;
+    code = failWith("'" + text + "': expected a numeric value");
     return 0;
   }
   return value;
@@ -25,8 +24,7 @@ function real(text: string): f64 {
   if (text == "") return 0;
   const value = leadingReal(text);
   if (isNumber(text) || abs(value) == Infinity || parseInteger(text) != i64.MIN_VALUE) return value;
-  complain("'" + text + "': expected a numeric value");
-  code = 1;
+  code = failWith("'" + text + "': expected a numeric value");
   return 0;
 }
 
@@ -85,10 +83,7 @@ export const printf = new Command("printf", "FORMAT [ARGUMENT...]", "prints argu
   for (;;) {
     const before = format.taken;
     out.put(format.round());
-    if (format.error != "") {
-      complain(format.error);
-      return 1;
-    }
+    if (format.error != "") return failWith(format.error);
     if (format.taken >= count || format.taken == before || format.isStopped) return code;
   }
   return code;

@@ -1,5 +1,5 @@
 // kill, env, xargs, time, nice, on, migrate: what starts, moves and ends processes.
-import { Command, complain, complainOf, Given, missingOperand, misused, wholeNumber } from "dvos/command";
+import { Command, complain, complainOf, failWith, Given, missingOperand, misused, wholeNumber } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { environment, variable } from "dvos/environment";
 import { ENOENT, errno, fromStatus, reason } from "dvos/errors";
@@ -49,11 +49,9 @@ export const kill = new Command("kill", "[-SIGNAL | -s SIGNAL] PID... | -l", "se
   for (let i = 0; i < words.length; i++) {
     const pid = parseWhole(words[i]);
     if (pid != <i32>pid) {
-      complain("'" + words[i] + "': arguments must be process or job IDs");
-      code = 1;
+      code = failWith("'" + words[i] + "': arguments must be process or job IDs");
     } else if (fromStatus(dvos.kill(<i32>pid, signal)) < 0) {
-      complain("(" + words[i] + ") - " + reason());
-      code = 1;
+      code = failWith("(" + words[i] + ") - " + reason());
     }
   }
   return code;
@@ -300,14 +298,8 @@ export const which = new Command("which", "NAME...", "tells where a command is",
 export const on = new Command("on", "NODE COMMAND [WORD...]", "runs a command on a node of the DRVM", "", (given: Given): i32 => {
   if (given.operands.length < 2) return misused("a node and a command are needed; nodes lists the nodes");
   const index = nodeIndex(given.operands[0]);
-  if (index < 0) {
-    complain("the DRVM has no node " + given.operands[0] + "; nodes lists them");
-    return 1;
-  }
-  if (index != dvos.node_index() && fromStatus(dvos.migrate(index)) < 0) {
-    complain("cannot go to " + given.operands[0] + ": " + reason());
-    return 1;
-  }
+  if (index < 0) return failWith("the DRVM has no node " + given.operands[0] + "; nodes lists them");
+  if (index != dvos.node_index() && fromStatus(dvos.migrate(index)) < 0) return failWith("cannot go to " + given.operands[0] + ": " + reason());
   return become(given.operands.slice(1), environment());
 }, `
 In the shell every part of a pipeline may have its own node: cat data | on node2 sort | on node3 uniq -c

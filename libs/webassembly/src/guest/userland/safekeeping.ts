@@ -1,5 +1,5 @@
 // sha256sum, sync: whether files are whole, and whether they are on the disk.
-import { Command, complain, complainOf, Given } from "dvos/command";
+import { Command, complain, complainOf, failWith, Given } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { fromStatus, reason, succeeded } from "dvos/errors";
 import { close, open, READ } from "dvos/files";
@@ -64,8 +64,7 @@ export const sha256sum = new Command("sha256sum", "[-c] [FILE...]", "prints the 
 export const sync = new Command("sync", "[FILE...]", "waits until files are on the disk", "", (given: Given): i32 => {
   if (given.operands.length == 0) {
     if (fromStatus(dvos.sync()) >= 0) return 0;
-    complain("not everything could be written: " + reason());
-    return 1;
+    return failWith("not everything could be written: " + reason());
   }
   let code = 0;
   for (let i = 0; i < given.operands.length; i++) {

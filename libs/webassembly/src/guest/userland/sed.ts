@@ -1,5 +1,5 @@
 // sed: edits lines by a script (sed-script.ts).
-import { Command, complain, complainOf, finish, Given, misused } from "dvos/command";
+import { Command, complain, complainOf, failWith, finish, Given, misused } from "dvos/command";
 import { close, open, READ } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output } from "dvos/output";
@@ -375,19 +375,13 @@ export const sed = new Command("sed", "[-n] [-E] [-i] (SCRIPT | -e SCRIPT | -f F
     }
   }
   if (parts.length == 0) {
-    if (given.operands.length == 0) {
-      complain("a script is missing; see sed --help");
-      return 1;
-    }
+    if (given.operands.length == 0) return failWith("a script is missing; see sed --help");
     parts.push(given.operands.shift());
   }
   const text = parts.join("\n");
   script.read(text);
   script.finish();
-  if (script.error != "") {
-    complain("-e expression #1: " + script.error);
-    return 1;
-  }
+  if (script.error != "") return failWith("-e expression #1: " + script.error);
   if (given.has("i") && given.operands.length == 0) return misused("no input files");
   if (given.text("i", "").includes("*")) return misused("a * in the suffix of -i is not supported");
   const editor = new Editor(script, given.has("n") || text.startsWith("#n\n"));

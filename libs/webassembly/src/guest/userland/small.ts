@@ -1,5 +1,5 @@
 // The small ones: text and numbers without files.
-import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
+import { Command, complainOf, failWith, Given, missingOperand, misused } from "dvos/command";
 import { environment, variable } from "dvos/environment";
 import { out } from "dvos/output";
 import { baseName, folderName, workingDirectory } from "dvos/paths";
@@ -180,10 +180,7 @@ export const date = new Command("date", "[-u] [-d TIME] [+FORMAT]", "prints the 
   if (told !== null && file !== null) return misused("-d and -r exclude each other");
   if (given.has("I") && given.operands.length > 0) return misused("multiple output formats specified");
   if (told !== null) at = parseMoment(told, zone);
-  if (told !== null && at == -1) {
-    complain("invalid date '" + told + "'");
-    return 1;
-  }
+  if (told !== null && at == -1) return failWith("invalid date '" + told + "'");
   if (file !== null) {
     const found = status(file);
     if (found === null) return complainOf(file);
@@ -191,10 +188,7 @@ export const date = new Command("date", "[-u] [-d TIME] [+FORMAT]", "prints the 
   }
   let format = given.has("I") ? "%Y-%m-%d" : "%a %b %e %H:%M:%S %Z %Y";
   if (given.operands.length == 1) {
-    if (!given.operands[0].startsWith("+")) {
-      complain("invalid date '" + given.operands[0] + "': a format begins with +; the clock is set by the host");
-      return 1;
-    }
+    if (!given.operands[0].startsWith("+")) return failWith("invalid date '" + given.operands[0] + "': a format begins with +; the clock is set by the host");
     format = given.operands[0].substring(1);
   }
   out.line(new Moment(at, zone).format(format));

@@ -1,5 +1,5 @@
 // sort, uniq: lines in order, and lines that are the same.
-import { Command, complain, complainOf, Given, misused, wholeNumber } from "dvos/command";
+import { Command, complainOf, failWith, Given, misused, wholeNumber } from "dvos/command";
 import { close, open, REPLACE } from "dvos/files";
 import { out, Output } from "dvos/output";
 import { Regex } from "dvos/regex";
@@ -134,8 +134,7 @@ function check(lines: string[], name: string): i32 {
   for (let i = 1; i < lines.length; i++) {
     const order = compareLines(lines[i - 1], lines[i]);
     if (order < 0 || (order == 0 && !letters.includes("u"))) continue;
-    complain(name + ":" + (i + 1).toString() + ": disorder: " + lines[i]);
-    return 1;
+    return failWith(name + ":" + (i + 1).toString() + ": disorder: " + lines[i]);
   }
   return 0;
 }
@@ -166,10 +165,7 @@ export const sort = new Command("sort", "[-nru] [-k KEY] [-t CHARACTER] [FILE...
   const wanted = given.all("k");
   for (let i = 0; i < wanted.length; i++) {
     const key = new Key(wanted[i]);
-    if (key.field == 0) {
-      complain("field number is zero: invalid field specification '" + wanted[i] + "'");
-      return 2;
-    }
+    if (key.field == 0) return failWith("field number is zero: invalid field specification '" + wanted[i] + "'", 2);
     if (!new Regex("^[0-9]+([.][1-9][0-9]*)?[bfghnr]*(,[1-9][0-9]*([.][0-9]+)?[bfghnr]*)?$", true).matches(wanted[i])) {
       return misused("invalid key '" + wanted[i] + "'; its options are b, f, g, h, n and r");
     }

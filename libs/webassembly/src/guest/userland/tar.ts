@@ -1,5 +1,5 @@
 // tar: many files in one, as POSIX has them (ustar, with pax records for long names).
-import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import { Command, complain, failWith, complainOf, Given, misused } from "dvos/command";
 import { reason } from "dvos/errors";
 import {
   changeMode, changeOwner, close, DIRECTORY, isDirectory, LINK, link, list, makeDirectories, open, ownershipOf, READ, readLink, REGULAR, removeFile, REPLACE, setTimes,
@@ -37,8 +37,7 @@ const start: usize = changetype<usize>(header);
 let code = 0;
 
 function failed(path: string): void {
-  complain(path + ": " + reason());
-  code = 2;
+  code = failWith(path + ": " + reason(), 2);
 }
 
 function relative(path: string): string {
@@ -165,10 +164,7 @@ class Writer {
       left -= count;
     }
     close(fd);
-    if (left > 0) {
-      complain(path + ": has become shorter; the rest is zeros");
-      code = 1;
-    }
+    if (left > 0) code = failWith(path + ": has become shorter; the rest is zeros");
     for (; left > 0; left--) this.to.byte(0);
     this.fillBlock(size);
   }
@@ -283,8 +279,7 @@ class Reader {
 }
 
 function broken(why: string): void {
-  complain(why);
-  code = 2;
+  code = failWith(why, 2);
 }
 
 /** Whether the member is asked for: itself, or a directory that it is in. */
@@ -300,8 +295,7 @@ function extract(reader: Reader, member: Member, links: Member[], folders: Membe
   const path = relative(member.name);
   const isKnown = "0125".includes(member.kind);
   if (!isKnown || path.split("/").includes("..")) {
-    complain(path + ": left out: " + (isKnown ? "it leads out of the directory" : "neither a file nor a directory nor a link"));
-    code = 1;
+    code = failWith(path + ": left out: " + (isKnown ? "it leads out of the directory" : "neither a file nor a directory nor a link"));
     reader.pass(member.size, null);
     return;
   }

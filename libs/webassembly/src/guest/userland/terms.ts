@@ -1,5 +1,5 @@
 // nice, renice, taskset, migrate, sched: on what terms programs run.
-import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
+import { Command, complain, complainOf, failWith, Given, missingOperand, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { environment } from "dvos/environment";
 import { fromStatus, reason } from "dvos/errors";
@@ -52,8 +52,7 @@ export const renice = new Command("renice", "[-n] NUMBER [-p] PID...", "gives ru
     const pid = <i32>parseWhole(words[i]);
     const before = pid > 0 ? niceOf(pid) : 100;
     if (before == 100 || fromStatus(dvos.setpriority(pid, <i32>max<i64>(-20, min<i64>(19, value)))) < 0) {
-      complain(words[i] + ": " + (pid > 0 ? reason() : "not a process ID"));
-      code = 1;
+      code = failWith(words[i] + ": " + (pid > 0 ? reason() : "not a process ID"));
     } else out.line(words[i] + " (process ID) old priority " + before.toString() + ", new priority " + niceOf(pid).toString());
   }
   return code;
@@ -82,22 +81,15 @@ export const taskset = new Command("taskset", "[-p] [NODE,...] [PID | COMMAND [W
     if (words.length < 2) return misused("nodes and a command are needed; nodes lists the nodes");
     if (!readNodes(words[0])) return 1;
     if (fromStatus(dvos.setaffinity(0, bits, NODES_BYTES)) >= 0) return become(words.slice(1), environment());
-    complain("cannot go there: " + reason());
-    return 1;
+    return failWith("cannot go there: " + reason());
   }
   if (words.length == 0) return missingOperand();
   const pid = <i32>parseWhole(words[words.length - 1]);
   if (pid <= 0) return misused("'" + words[words.length - 1] + "' is not a process ID");
   if (words.length > 1 && !readNodes(words[0])) return 1;
-  if (words.length > 1 && fromStatus(dvos.setaffinity(pid, bits, NODES_BYTES)) < 0) {
-    complain(pid.toString() + ": " + reason());
-    return 1;
-  }
+  if (words.length > 1 && fromStatus(dvos.setaffinity(pid, bits, NODES_BYTES)) < 0) return failWith(pid.toString() + ": " + reason());
   memory.fill(bits, 0, NODES_BYTES);
-  if (fromStatus(dvos.getaffinity(pid, bits, NODES_BYTES)) < 0) {
-    complain(pid.toString() + ": " + reason());
-    return 1;
-  }
+  if (fromStatus(dvos.getaffinity(pid, bits, NODES_BYTES)) < 0) return failWith(pid.toString() + ": " + reason());
   const numbers: string[] = [];
   for (let index = 0; index < NODES_BYTES * 8; index++) if ((<i32>load<u8>(bits + (index >> 3)) >> (index & 7)) & 1) numbers.push((index + 1).toString());
   out.line("process " + pid.toString() + " may be on nodes " + numbers.join(","));
@@ -137,16 +129,12 @@ export const migrate = new Command("migrate", "PID... NODE", "moves running proc
   if (words.length < 2) return missingOperand();
   const name = words.pop();
   const index = nodeIndex(name);
-  if (index < 0) {
-    complain("the DRVM has no node " + name + "; nodes lists them");
-    return 1;
-  }
+  if (index < 0) return failWith("the DRVM has no node " + name + "; nodes lists them");
   let code = 0;
   for (let i = 0; i < words.length; i++) {
     const pid = <i32>parseWhole(words[i]);
     if (pid > 0 && fromStatus(dvos.migrate_process(pid, index)) >= 0) continue;
-    complain(words[i] + ": " + (pid > 0 ? reason() : "not a process ID"));
-    code = 1;
+    code = failWith(words[i] + ": " + (pid > 0 ? reason() : "not a process ID"));
   }
   return code;
 }, `

@@ -1,5 +1,5 @@
 // test and [: conditions.
-import { Command, complain, Given } from "dvos/command";
+import { Command, complain, failWith, Given } from "dvos/command";
 import { DIRECTORY, LINK, MAY_READ, MAY_RUN, MAY_WRITE, mayAccess, REGULAR, status } from "dvos/files";
 import { isTerminal } from "dvos/terminal";
 import { parseWhole } from "dvos/text";
@@ -132,10 +132,7 @@ function judge(words: string[]): i32 {
   }
   const condition = new Condition(words);
   const value = condition.either();
-  if (!condition.isBroken && condition.at < words.length) {
-    complain("unexpected argument '" + words[condition.at] + "'");
-    return TROUBLE;
-  }
+  if (!condition.isBroken && condition.at < words.length) return failWith("unexpected argument '" + words[condition.at] + "'", TROUBLE);
   return condition.isBroken ? TROUBLE : value ? TRUE : FALSE;
 }
 
@@ -149,9 +146,6 @@ A -nt B newer, A -ot B older, A -ef B the same. -t NUMBER: that descriptor is a 
 export const test = new Command("test", "CONDITION", "tells by its exit code whether a condition holds", "", (given: Given): i32 => judge(given.operands), DETAILS).raw();
 
 export const bracket = new Command("[", "CONDITION ]", "tells by its exit code whether a condition holds", "", (given: Given): i32 => {
-  if (given.operands.length == 0 || given.operands.pop() != "]") {
-    complain("missing ']'");
-    return TROUBLE;
-  }
+  if (given.operands.length == 0 || given.operands.pop() != "]") return failWith("missing ']'", TROUBLE);
   return judge(given.operands);
 }, DETAILS).raw();

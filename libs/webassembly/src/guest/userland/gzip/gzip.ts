@@ -1,6 +1,6 @@
 // gzip, gunzip, zcat: files of RFC 1952.
 import { umask } from "dvos/calls";
-import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import { Command, complainOf, failWith, Given, misused } from "dvos/command";
 import { succeeded } from "dvos/errors";
 import { close, CREATE, EXCLUSIVE, open, READ, REGULAR, removeFile, setTimes, status, WRITE } from "dvos/files";
 import { Input } from "dvos/input";
@@ -65,8 +65,7 @@ function decompress(input: Input, output: Output | null): string {
 
 /** @returns 1 */
 function refuse(name: string, why: string): i32 {
-  complain((name == "-" ? "stdin" : name) + ": " + why);
-  return 1;
+  return failWith((name == "-" ? "stdin" : name) + ": " + why);
 }
 
 function convert(input: Input, name: string, output: Output | null, level: i32): i32 {

@@ -1,5 +1,5 @@
 // sh: the shell.
-import { Command, complain, Given } from "dvos/command";
+import { Command, failWith, Given } from "dvos/command";
 import { getpid, getppid } from "dvos/calls";
 import { environment } from "dvos/environment";
 import { reason } from "dvos/errors";
@@ -35,10 +35,7 @@ export const sh = new Command("sh", "[-aCefilnux] [-o OPTION] [-c COMMAND | FILE
   const words = given.operands;
   const state = new State(environment());
   const letters = state.takeOptions(words, "cils");
-  if (letters === null) {
-    complain(state.error);
-    return 2;
-  }
+  if (letters === null) return failWith(state.error, 2);
   if (words.length > 0 && words[0] == "--") words.shift();
   state.pid = getpid();
   state.set("IFS", " \t\n");
@@ -50,10 +47,7 @@ export const sh = new Command("sh", "[-aCefilnux] [-o OPTION] [-c COMMAND | FILE
   const shell = makeShell(state);
   adoptStreams();
   if (letters.includes("c")) {
-    if (words.length == 0) {
-      complain("-c requires an argument");
-      return 2;
-    }
+    if (words.length == 0) return failWith("-c requires an argument", 2);
     const text = words.shift();
     if (words.length > 0) state.name = words.shift();
     state.arguments = words;
@@ -63,10 +57,7 @@ export const sh = new Command("sh", "[-aCefilnux] [-o OPTION] [-c COMMAND | FILE
     state.name = words.shift();
     state.arguments = words;
     const fd = open(state.name, READ);
-    if (fd < 0) {
-      complain("cannot open " + state.name + ": " + reason());
-      return 127;
-    }
+    if (fd < 0) return failWith("cannot open " + state.name + ": " + reason(), 127);
     shell.exit(shell.runText(readAll(fd)));
   }
   state.arguments = words;
