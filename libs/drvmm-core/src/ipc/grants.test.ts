@@ -65,7 +65,7 @@ describe.each([1, 2, 3])('grants over %d containers', (containers) => {
     const [a, b, c] = world.guests as [Guest, Guest, Guest];
     const kernelOf = (guest: Guest) => world.kernels[world.guests.indexOf(guest) % containers]!;
     const grant = (access: number) =>
-      kernelOf(a).grantDirect(a.endpoint, b.endpoint, a.grantMemory(a.endpoint, 4, 7), access);
+      kernelOf(a).grants.direct(a.endpoint, b.endpoint, a.grantMemory(a.endpoint, 4, 7), access);
     const [readable, writable] = [grant(GRANT_READ), grant(GRANT_WRITE)];
     const into = new Uint8Array(5);
     const read = (by: Guest, id: number, offset = 1) =>
@@ -83,7 +83,7 @@ describe.each([1, 2, 3])('grants over %d containers', (containers) => {
       EPERM,
       EPERM,
     ]);
-    expect(kernelOf(a).revoke(a.endpoint, readable)).toBe(OK);
+    expect(kernelOf(a).grants.revoke(a.endpoint, readable)).toBe(OK);
     expect(read(b, readable)).toBe(EPERM);
   });
 });

@@ -19,6 +19,10 @@ export interface Grant {
 export class Grants {
   constructor(private readonly table: ProcessTable) {}
 
+  /**
+   * Opens a region of `owner`'s memory to `to`, to read (GRANT_READ), to write (GRANT_WRITE), or both.
+   * @returns the grant's id (> 0), or a negative status.
+   */
   direct(owner: Endpoint, to: Endpoint, memory: GrantMemory, access: number): number {
     const granter = this.table.find(owner);
     if (granter === undefined) return EBADSRCDST;
@@ -37,6 +41,7 @@ export class Grants {
     return granter.grants.delete(id) ? OK : EINVAL;
   }
 
+  /** Whatever `owner` has granted: its memory is another's from now on (exec). */
   revokeAll(owner: Endpoint): void {
     this.table.find(owner)?.grants.clear();
   }

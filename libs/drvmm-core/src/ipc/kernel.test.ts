@@ -260,8 +260,8 @@ describe('between containers', () => {
     kernels[0]!.bind(VFS, 'server', { onMessage() {} }, SERVER_PRIVILEGES);
     kernels[0]!.setLocation(user(40), 1, 1);
     kernels[1]!.bind(user(40), 'process', new Caller(), USER_PRIVILEGES);
-    const read = kernels[1]!.grantDirect(user(40), VFS, region(memory, 100, 250_000), GRANT_READ);
-    const write = kernels[1]!.grantDirect(user(40), VFS, region(memory, 0, 200_000), GRANT_WRITE);
+    const read = kernels[1]!.grants.direct(user(40), VFS, region(memory, 100, 250_000), GRANT_READ);
+    const write = kernels[1]!.grants.direct(user(40), VFS, region(memory, 0, 200_000), GRANT_WRITE);
     const into = new Uint8Array(200_000);
     const ends: number[] = [];
     const done = (status: number) => void ends.push(status);
@@ -275,7 +275,7 @@ describe('between containers', () => {
     expect(memory.subarray(1000, 151_000).every((b) => b === 9)).toBe(true);
     kernels[0]!.safecopyTo(VFS, user(40), read, 0, new Uint8Array(8), done);
     cluster.settle();
-    kernels[1]!.revoke(user(40), read);
+    kernels[1]!.grants.revoke(user(40), read);
     kernels[0]!.safecopyFrom(VFS, user(40), read, 0, new Uint8Array(8), done);
     cluster.settle();
     expect(ends.slice(2)).toEqual([EPERM, EPERM]);

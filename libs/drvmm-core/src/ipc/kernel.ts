@@ -22,7 +22,7 @@ import { CallKind, LocalProcess, NO_BYTES, Phase } from './local-process.js';
 import { Losses } from './losses.js';
 import { INTERRUPT_MESSAGE, MAX_RIDING_BYTES, Message, NOTIFY_MESSAGE } from './message.js';
 import { Migration } from './migration.js';
-import type { GrantMemory, Owner } from './owner.js';
+import type { Owner } from './owner.js';
 import type { IpcCounters, Parts } from './parts.js';
 import { type IpcNetwork, Places, UNREACHABLE } from './places.js';
 import { PrimaryChange } from './primary-change.js';
@@ -67,7 +67,8 @@ export class IpcKernel {
   readonly index: number;
   readonly counters: IpcCounters = { localMessages: 0, framesSent: 0, framesDropped: 0 };
   readonly #table = new ProcessTable();
-  readonly #grants = new Grants(this.#table);
+  readonly grants = new Grants(this.#table);
+  readonly primaryChange: PrimaryChange;
   readonly #parts: Parts;
 
   constructor(options: IpcKernelOptions) {
@@ -85,6 +86,7 @@ export class IpcKernel {
     parts.losses = new Losses(parts);
     parts.migration = new Migration(parts);
     parts.primaryChange = new PrimaryChange(parts);
+    this.primaryChange = parts.primaryChange;
     this.#parts = parts;
   }
 
@@ -385,23 +387,6 @@ export class IpcKernel {
     }
   }
 
-  /**
-   * Opens a region of `owner`'s memory to `to`, to read (GRANT_READ), to write (GRANT_WRITE), or both.
-   * @returns the grant's id (> 0), or a negative status.
-   */
-  grantDirect(owner: Endpoint, to: Endpoint, memory: GrantMemory, access: number): number {
-    return this.#grants.direct(owner, to, memory, access);
-  }
-
-  revoke(owner: Endpoint, id: number): number {
-    return this.#grants.revoke(owner, id);
-  }
-
-  /** Whatever `owner` has granted: its memory is another's from now on (exec). */
-  revokeAll(owner: Endpoint): void {
-    this.#grants.revokeAll(owner);
-  }
-
   grantCountOf(owner: Endpoint): number {
     return this.#table.find(owner)?.grants.size ?? 0;
   }
@@ -517,18 +502,13 @@ export class IpcKernel {
   fence(endpoint: Endpoint, index: number, epoch: number): boolean {
     this.#parts.places.directory.forget(endpoint);
     this.setLocation(endpoint, index, epoch);
-    return this.#parts.primaryChange.takeCall(endpoint);
+    return this.primaryChange.takeCall(endpoint);
   }
 
   /** The next call of a recovered process is the one after `sequence`. */
   resumeSequence(endpoint: Endpoint, sequence: number): void {
     const process = this.#table.find(endpoint);
     if (process !== undefined) process.sequence = sequence;
-  }
-
-  /** @returns whether a request of `caller` was postponed; it does not come again */
-  dropPostponed(caller: Endpoint): boolean {
-    return this.#parts.primaryChange.dropPostponed(caller);
   }
 
   /** When the primary is lost another one will come: calls to servers wait for it, and do not end with the loss. */
@@ -543,70 +523,14 @@ export class IpcKernel {
     return this.#table.find(server)?.owed.get(caller) ?? 0;
   }
 
-  /** Another container is the primary now: calls to servers that were sent to the former one go to it. */
-  setPrimary(index: number): void {
-    this.#parts.primaryChange.setPrimary(index);
-  }
-
-  /** The servers bound here take nothing more until resumeServers; what comes waits. */
-  pauseServers(): void {
-    this.#parts.primaryChange.pauseServers();
-  }
-
-  /** They take what has come meanwhile, in order. */
-  resumeServers(): void {
-    this.#parts.primaryChange.resumeServers();
-  }
-
-  /**
-   * A server gives a call back that it has taken and not replied to, without having done anything of it: it waits in the
-   * queue as if it had never been taken, and goes where the server goes. Only while servers are paused.
-   * @returns false when nobody waits for a reply any more.
-   */
-  putBack(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): boolean {
-    return this.#parts.primaryChange.putBack(server, caller, message, data);
-  }
-
   /**
    * A server leaves the request that it is being given untouched, and is given it again after resumePostponed; meanwhile it takes
    * others. When servers are paused it is put back. @returns false: it is no request, and cannot wait.
    */
   postpone(server: Endpoint, message: Message, data: Uint8Array): boolean {
     const sequence = this.sequenceOf(server, message.source);
-    if (sequence !== 0) this.#parts.primaryChange.postpone(server, sequence, message, data);
+    if (sequence !== 0) this.primaryChange.postpone(server, sequence, message, data);
     return sequence !== 0;
-  }
-
-  resumePostponed(): void {
-    this.#parts.primaryChange.resumePostponed();
-  }
-
-  /** A server will not reply to the calls it has taken: they are resent to its next instance. Only while servers are paused. */
-  recall(server: Endpoint): void {
-    this.#parts.primaryChange.recall(server);
-  }
-
-  /** How many callers wait for replies of servers that have taken their requests. */
-  owedByServers(): number {
-    return this.#parts.primaryChange.owedByServers();
-  }
-
-  /** `done` is called when every container that is up has taken all frames sent to it so far, or was lost. */
-  barrier(done: () => void): void {
-    this.#parts.primaryChange.barrier(done);
-  }
-
-  /**
-   * The servers bound here leave, with their waiting callers. With `to`, that container is the primary from now on. Callers
-   * here are sent to where the primary is.
-   */
-  dropServers(to?: number): void {
-    this.#parts.primaryChange.dropServers(to);
-  }
-
-  /** This container is the primary from now on: its directory is authoritative, and holds these places and no others. */
-  becomePrimary(places: readonly (readonly [endpoint: number, index: number, epoch: number])[]): void {
-    this.#parts.primaryChange.becomePrimary(places);
   }
 
   /** Messages passed here or sent away since the start, and the latency of late (CallTimer). */

@@ -47,7 +47,7 @@ class Counting implements Owner {
 
   putBack(): void {
     for (const message of this.#waiting)
-      expect(this.kernel.putBack(VFS, message.source, message, new Uint8Array(0))).toBe(true);
+      expect(this.kernel.primaryChange.putBack(VFS, message.source, message, new Uint8Array(0))).toBe(true);
     this.#waiting = [];
   }
 
@@ -187,25 +187,25 @@ describe('the primary changes', () => {
           const former = world.kernels[primary]!;
           const next = world.kernels[to]!;
           make(before);
-          former.pauseServers();
+          former.primaryChange.pauseServers();
           world.servers[primary]!.putBack();
-          expect(former.owedByServers()).toBe(0);
+          expect(former.primaryChange.owedByServers()).toBe(0);
           let isReached = false;
-          former.barrier(() => {
+          former.primaryChange.barrier(() => {
             isReached = true;
           });
           make(frozen);
           world.settle();
           expect(isReached).toBe(true);
           world.bindServer(to);
-          next.pauseServers();
+          next.primaryChange.pauseServers();
           make(bound);
-          former.dropServers(to);
+          former.primaryChange.dropServers(to);
           make(decided);
-          next.becomePrimary(world.places);
-          next.resumeServers();
+          next.primaryChange.becomePrimary(world.places);
+          next.primaryChange.resumeServers();
           make(announced);
-          world.kernels[other]!.setPrimary(to);
+          world.kernels[other]!.primaryChange.setPrimary(to);
           primary = to;
         }
         world.settle();
@@ -236,13 +236,13 @@ describe('the primary changes', () => {
             else if (step.from !== step.to) world.deliver(step.from, step.to);
           }
         };
-        world.kernels[0]!.pauseServers();
+        world.kernels[0]!.primaryChange.pauseServers();
         make(frozen);
         world.bindServer(1);
-        world.kernels[1]!.pauseServers();
+        world.kernels[1]!.primaryChange.pauseServers();
         make(bound);
-        world.kernels[1]!.dropServers();
-        world.kernels[0]!.resumeServers();
+        world.kernels[1]!.primaryChange.dropServers();
+        world.kernels[0]!.primaryChange.resumeServers();
         world.settle();
         expect(world.state.seen).toHaveLength(world.askers.reduce((sum, { calls }) => sum + calls, 0));
         for (const { failures, isIdle } of world.askers) expect([failures, isIdle]).toEqual([[], true]);
@@ -267,12 +267,12 @@ describe('the primary changes', () => {
           world.settle();
         }
         make(before);
-        world.kernels[0]!.pauseServers();
+        world.kernels[0]!.primaryChange.pauseServers();
         world.servers[0]!.forget();
-        world.kernels[0]!.recall(VFS);
-        expect(world.kernels[0]!.owedByServers()).toBe(0);
+        world.kernels[0]!.primaryChange.recall(VFS);
+        expect(world.kernels[0]!.primaryChange.owedByServers()).toBe(0);
         make(meanwhile);
-        world.kernels[0]!.resumeServers();
+        world.kernels[0]!.primaryChange.resumeServers();
         make(after);
         world.settle();
         world.servers[0]!.goOn();
@@ -290,7 +290,7 @@ describe('the primary changes', () => {
   it('a barrier does not wait for a container that is lost', () => {
     const world = new World();
     let isReached = false;
-    world.kernels[0]!.barrier(() => {
+    world.kernels[0]!.primaryChange.barrier(() => {
       isReached = true;
     });
     world.deliver(0, 1);

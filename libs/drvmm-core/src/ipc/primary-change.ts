@@ -40,6 +40,7 @@ export class PrimaryChange {
     this.#parts = parts;
   }
 
+  /** Another container is the primary now: calls to servers that were sent to the former one go to it. */
   setPrimary(index: number): void {
     const former = this.#parts.primary;
     if (index === former) return;
@@ -54,6 +55,7 @@ export class PrimaryChange {
     this.#postponed.set(message.source, { server, sequence, message, data: new Uint8Array(data) });
   }
 
+  /** @returns whether a request of `caller` was postponed; it does not come again */
   dropPostponed(caller: Endpoint): boolean {
     return this.#postponed.delete(caller);
   }
@@ -82,16 +84,23 @@ export class PrimaryChange {
     this.#postponed.clear();
   }
 
+  /** The servers bound here take nothing more until resumeServers; what comes waits. */
   pauseServers(): void {
     this.#putBackPostponed();
     for (const server of this.#servers()) server.isPaused = true;
   }
 
+  /** They take what has come meanwhile, in order. */
   resumeServers(): void {
     for (const server of this.#servers()) server.isPaused = false;
     for (const server of this.#servers()) this.#parts.rendezvous.drain(server);
   }
 
+  /**
+   * A server gives a call back that it has taken and not replied to, without having done anything of it: it waits in the
+   * queue as if it had never been taken, and goes where the server goes. Only while servers are paused.
+   * @returns false when nobody waits for a reply any more.
+   */
   putBack(endpoint: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): boolean {
     const server = this.#parts.table.find(endpoint);
     const sequence = server?.owed.get(caller);
@@ -105,7 +114,7 @@ export class PrimaryChange {
     return true;
   }
 
-  /** What a server has taken and will not reply to any more waits for it again, or is sent again by its caller's kernel. */
+  /** A server will not reply to the calls it has taken: they are resent to its next instance. Only while servers are paused. */
   recall(endpoint: Endpoint): void {
     const { table, rendezvous, index } = this.#parts;
     const server = table.find(endpoint);
@@ -120,10 +129,15 @@ export class PrimaryChange {
     }
   }
 
+  /** How many callers wait for replies of servers that have taken their requests. */
   owedByServers(): number {
     return this.#servers().reduce((sum, server) => sum + server.owed.size, 0);
   }
 
+  /**
+   * The servers bound here leave, with their waiting callers. With `to`, that container is the primary from now on. Callers
+   * here are sent to where the primary is.
+   */
   dropServers(to: number = this.#parts.primary): void {
     const { table, index } = this.#parts;
     for (const server of this.#servers()) table.leave(server);
@@ -131,6 +145,7 @@ export class PrimaryChange {
     else this.#sendAgain(index);
   }
 
+  /** This container is the primary from now on: its directory is authoritative, and holds these places and no others. */
   becomePrimary(places: readonly PlaceRow[]): void {
     const former = this.#parts.primary;
     this.#parts.primary = this.#parts.index;
@@ -139,6 +154,7 @@ export class PrimaryChange {
     if (former !== this.#parts.index) this.#sendAgain(former);
   }
 
+  /** `done` is called when every container that is up has taken all frames sent to it so far, or was lost. */
   barrier(done: () => void): void {
     const id = this.#nextBarrier++ >>> 0;
     const waiting = new Set(this.#parts.places.up);

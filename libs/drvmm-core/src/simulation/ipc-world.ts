@@ -162,7 +162,7 @@ export class IpcWorld {
     const guest = new Guest(makeEndpoint(slot, generation), this.below(this.nodes));
     this.kernels[0]!.setLocation(guest.endpoint, guest.node, 1);
     this.kernels[guest.node]!.bind(guest.endpoint, 'process', this.owner(guest, guest.node), PEER_PRIVILEGES);
-    guest.grant = this.kernels[guest.node]!.grantDirect(
+    guest.grant = this.kernels[guest.node]!.grants.direct(
       guest.endpoint,
       VFS,
       { offset: 0, length: MEMORY_BYTES, bytes: () => guest.memory },

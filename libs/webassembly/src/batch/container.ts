@@ -252,7 +252,7 @@ export class BatchContainer implements DvosContainer {
       }),
       storage: { version: this.#versions.committed, isLost: this.#coldStart.isLost },
       processes: kernel.size,
-      guestMemoryBytes: kernel.memoryBytes,
+      guestMemoryBytes: kernel.memory.usedBytes,
       refused: { ...this.#o.transport.refused, frames: this.#ipc.counters.framesDropped },
       ipc: this.#ipc.usage,
       disk: { readBytes: 0, writtenBytes: 0, operations: 0 },
@@ -614,7 +614,7 @@ export class BatchContainer implements DvosContainer {
       });
     }
     this.#spec = spec;
-    this.#runner.kernel.memoryLimitBytes = guestMemoryBytes(spec);
+    this.#runner.kernel.memory.limitBytes = guestMemoryBytes(spec);
     this.#runner.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
     this.#versions.check();
     this.#storage?.vfs.setLimit(spec.limits.diskGiB * GIB);

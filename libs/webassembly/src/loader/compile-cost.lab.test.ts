@@ -152,7 +152,7 @@ test('a function that is too much for the baseline compiler is refused, on this 
   await expect(kernel.modules.add('a', instrument(branchy(300)).module)).rejects.toMatchObject({
     code: 'ProgramTooLarge',
   });
-  expect(kernel.memoryBytes).toBe(0);
+  expect(kernel.memory.usedBytes).toBe(0);
 });
 
 test('a large program travels compressed, runs, and stays compiled until guests need the memory', async () => {
@@ -166,6 +166,6 @@ test('a large program travels compressed, runs, and stays compiled until guests 
   kernel.start({ endpoint: endpointOf(1), pid: 1, args: [], env: [], programHash: 'a' }, module);
   expect((await ended(1)).exitCode).toBe(0);
   expect(kernel.modules.has('a')).toBe(true);
-  expect(kernel.reserve(100 * MIB)).toBe(true);
+  expect(kernel.memory.reserve(100 * MIB)).toBe(true);
   expect(kernel.modules.has('a')).toBe(false);
 });

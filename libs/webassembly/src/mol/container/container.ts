@@ -62,7 +62,7 @@ export class MolContainer implements DvosContainer {
     const isClaimant = isPrimary
       ? !this.#parts.coldStart.mayOpenAlone()
       : this.#parts.replicas.isOn && this.#parts.switchover.target.undecided !== null;
-    if (isClaimant) this.#parts.ipc.setPrimary(NOBODY);
+    if (isClaimant) this.#parts.ipc.primaryChange.setPrimary(NOBODY);
     else if (isPrimary) {
       this.#parts.seat = this.#parts.suspension.open(this.#parts.record.primaryFolder);
       this.#parts.versions.opened(this.#parts.seat.storage.files);
@@ -114,7 +114,7 @@ export class MolContainer implements DvosContainer {
     }
     const isShrinking = spec.limits.memoryMiB < this.#parts.spec.limits.memoryMiB;
     this.#parts.spec = spec;
-    this.#parts.kernel.memoryLimitBytes = guestMemoryBytes(spec);
+    this.#parts.kernel.memory.limitBytes = guestMemoryBytes(spec);
     this.#parts.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
     this.#parts.options.transport.setSendLimit(spec.limits.networkMbps * BYTES_PER_SECOND_OF_MBPS);
     this.#parts.seat?.storage.vfs.setLimit(this.#parts.diskBytes);
@@ -136,7 +136,7 @@ export class MolContainer implements DvosContainer {
       before: this.#parts.spec,
       home: reported.epoch > this.#parts.switchover.place.epoch ? reported.index : this.#parts.primaryIndex,
       nameOf: (index) => this.#parts.nodes.nameOf(index),
-      memoryBytes: this.#parts.kernel.memoryBytes,
+      memoryBytes: this.#parts.kernel.memory.usedBytes,
       fileBytes: this.#parts.seat?.storage.vfs.usage().usedBytes ?? 0,
       usableBytes: this.#parts.overflow.usableBytes(spec),
       processesOn: (index) => this.#parts.seat?.primary.processesOn(index) ?? 0,
@@ -179,7 +179,7 @@ export class MolContainer implements DvosContainer {
       },
       extents: this.#parts.overflow.status,
       processes: this.#parts.kernel.size,
-      guestMemoryBytes: this.#parts.kernel.memoryBytes,
+      guestMemoryBytes: this.#parts.kernel.memory.usedBytes,
       refused: {
         ...this.#parts.options.transport.refused,
         frames: this.#parts.ipc.counters.framesDropped + this.#parts.replicas.damagedFrames,

@@ -78,6 +78,6 @@ export class DiskGate {
     clearTimeout(this.#closed.timer);
     this.#heldMs = this.heldMs;
     this.#closed = null;
-    this.ipc.resumePostponed();
+    this.ipc.primaryChange.resumePostponed();
   }
 }

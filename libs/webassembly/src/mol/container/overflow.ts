@@ -261,7 +261,7 @@ export class Overflow {
     if (!this.#hasPostponed) return;
     this.#hasPostponed = false;
     // Not within a change that the placer is making.
-    queueMicrotask(() => this.parts.ipc.resumePostponed());
+    queueMicrotask(() => this.parts.ipc.primaryChange.resumePostponed());
   }
 
   #nextWake(): Promise<void> {

@@ -282,7 +282,7 @@ export class ContainerParts {
         scrub: () => this.scrubber.scrub(),
         thawed: () => {
           this.exits.releaseHeld();
-          this.ipc.resumePostponed();
+          this.ipc.primaryChange.resumePostponed();
         },
         onStep: (step) => options.onHomeStep?.(step),
         restart: (reason) => this.restart(reason),
@@ -340,7 +340,7 @@ export class ContainerParts {
       endProcesses: () => this.abandonGuests(PRIMARY_RESTARTED),
       resume: () => this.role.resume(),
       serves: ({ index }) => {
-        this.ipc.setPrimary(index);
+        this.ipc.primaryChange.setPrimary(index);
         this.peers.primaryChanged();
       },
       restart: (reason) => this.restart(reason),

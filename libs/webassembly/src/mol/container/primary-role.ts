@@ -14,7 +14,7 @@ export class PrimaryRole {
     const { epoch } = this.parts.record.place;
     this.parts.peers.isPrimaryLost = true;
     const seat = this.parts.suspension.open(this.parts.record.primaryFolder);
-    this.parts.ipc.pauseServers();
+    this.parts.ipc.primaryChange.pauseServers();
     this.parts.record.dropFormer();
     this.parts.switchover.promote(epoch, { seat, places: [], incarnations: this.#incarnations() });
     this.started();
@@ -24,7 +24,7 @@ export class PrimaryRole {
   takeOver(epoch: number, storage: Storage, tables: PrimaryTables): void {
     const journal = new ProcessJournal(this.parts.record.folderOf(epoch));
     const seat = this.parts.servers.bindAll(journal, storage, tables);
-    this.parts.ipc.pauseServers();
+    this.parts.ipc.primaryChange.pauseServers();
     this.parts.switchover.promote(epoch, { seat, places: tables.places, incarnations: this.#incarnations() });
     void seat.primary.recover(tables);
   }
@@ -70,7 +70,7 @@ export class PrimaryRole {
     this.parts.replicas.left();
     this.parts.suspension.left();
     this.parts.servers.trouble = null;
-    this.parts.ipc.dropServers(this.parts.primaryIndex);
+    this.parts.ipc.primaryChange.dropServers(this.parts.primaryIndex);
     seat?.primary.leave(
       redirectTo(this.parts.switchover.place, this.parts.nodes.nameOf(this.parts.primaryIndex)),
     );

@@ -71,7 +71,7 @@ export class Servers {
       },
       awaitsRepair: (message, data) => {
         const repair = this.parts.seat === null ? null : this.parts.scrubber.takeRepair();
-        void repair?.then(() => this.parts.ipc.resumePostponed());
+        void repair?.then(() => this.parts.ipc.primaryChange.resumePostponed());
         return repair !== null && this.parts.ipc.postpone(VFS, message, data);
       },
       awaitsExtents: (message, data) => this.parts.overflow.postpone(message, data),
@@ -138,7 +138,7 @@ export class Servers {
       post: (to, message, data) => void this.parts.ipc.post(self, to, message, data),
       putBack: (caller, message, data) => {
         this.parts.replicas.calls.dropped(caller);
-        this.parts.ipc.putBack(self, caller, message, data);
+        this.parts.ipc.primaryChange.putBack(self, caller, message, data);
       },
       isOwn: () => this.parts.replicas.recorder.spare(),
       now: () => this.parts.replicas.recorder.now(),

@@ -98,7 +98,7 @@ const Departed = z.object({
 export type Departed = z.infer<typeof Departed>;
 
 const Outline = Identity.extend({ id: z.int(), memoryPages: z.int() });
-/** Not said by releases that take parts only as they are. */
+/** A sender of release 0.5.0 compresses parts only for a target that says so. */
 const Expected = z.object({ takesPacked: z.boolean().default(false) });
 
 export const SystaskMethods = {
@@ -251,8 +251,8 @@ export class Systask {
   /** Those in progress, by endpoint. */
   readonly #departures = new Map<number, Departure>();
   readonly #shadows = new Shadows();
-  /** What is known of the ways that images have taken. */
-  readonly #routes = new WeakMap<RpcPeer, Route>();
+  /** By link: what one image learns about it, the next one need not. */
+  readonly #compression = new WeakMap<RpcPeer, CompressionChoice>();
 
   constructor(options: SystaskOptions) {
     this.#options = options;
@@ -283,18 +283,13 @@ export class Systask {
         return kernel.modules.add(p.hash, body.slice()).then(() => ({}));
       case 'systask.hasProgram':
         return { has: kernel.modules.get(p.hash) !== undefined };
-      case 'systask.start': {
-        const identity = params as Params<'systask.start'>;
-        const module = kernel.modules.get(identity.programHash);
-        if (module === undefined) return { started: false };
-        kernel.start({ ...identity, endpoint }, module);
-        return { started: true };
-      }
+      case 'systask.start':
       case 'systask.exec': {
-        const identity = params as Params<'systask.exec'>;
+        const identity = { ...(params as Params<'systask.start'>), endpoint };
         const module = kernel.modules.get(identity.programHash);
         if (module === undefined) return { started: false };
-        kernel.exec({ ...identity, endpoint }, module);
+        if (method === 'systask.start') kernel.start(identity, module);
+        else kernel.exec(identity, module);
         return { started: true };
       }
       case 'systask.fork': {
@@ -316,8 +311,8 @@ export class Systask {
       case 'systask.counters':
         return {
           processes: kernel.counters(p.isRunningOnly),
-          memoryBytes: kernel.memoryBytes,
-          memoryLimitBytes: kernel.memoryLimitBytes,
+          memoryBytes: kernel.memory.usedBytes,
+          memoryLimitBytes: kernel.memory.limitBytes,
           cpuMilli: this.#options.cpuMilli(),
           runnable: kernel.scheduler.runnable,
           drivers: this.#options.drivers(),
@@ -393,7 +388,8 @@ export class Systask {
     this.#departures.set(endpoint, departure);
     try {
       const { signal } = departure.abort;
-      const sending = new Sending(target, id, signal, this.#routeTo(target));
+      const compression = this.#compression.getOrInsertComputed(target, () => new CompressionChoice());
+      const sending = new Sending(target, id, signal, compression);
       const outline = this.#kernel.outline(endpoint);
       const isPostCopy = outline !== null && mode === 'post-copy';
       if (outline !== null && mode !== 'pre-copy') {
@@ -420,18 +416,11 @@ export class Systask {
       return { bytes: sending.bytes, frozenMs, rounds: rounds + 1 };
     } finally {
       departure.tracked?.close();
-      this.#kernel.release(departure.reservedBytes);
+      this.#kernel.memory.release(departure.reservedBytes);
       if (departure.shadow !== null) this.#shadows.giveBack(departure.shadow);
       this.#kernel.scheduler.resume();
       if (this.#departures.get(endpoint) === departure) this.#departures.delete(endpoint);
     }
-  }
-
-  #routeTo(target: RpcPeer): Route {
-    return this.#routes.getOrInsertComputed(target, () => ({
-      compression: new CompressionChoice(),
-      takesPacked: false,
-    }));
   }
 
   #rollBack(id: number, endpoint: Endpoint): void {
@@ -470,7 +459,7 @@ export class Systask {
     sending.expect(outline);
     if (bytes > COPY_BYTES_FREE) {
       const prefersShadow = bytes <= MAX_SHADOW_BYTES && !this.#kernel.isCheapToTrack(endpoint);
-      if (!prefersShadow || !this.#kernel.reserve(bytes))
+      if (!prefersShadow || !this.#kernel.memory.reserve(bytes))
         return this.#preCopyTracked(outline, sending, departure);
       departure.reservedBytes = bytes;
     }
@@ -509,13 +498,6 @@ export class Systask {
   }
 }
 
-/** What one image learns of a link, the next one need not. */
-interface Route {
-  readonly compression: CompressionChoice;
-  /** The container at its end has said that it unpacks parts. */
-  takesPacked: boolean;
-}
-
 /** The calls that carry one image to its target, pipelined: what is small costs one round trip. */
 class Sending {
   /** As they went over the link. */
@@ -531,16 +513,11 @@ class Sending {
     private readonly target: RpcPeer,
     private readonly id: number,
     private readonly signal: AbortSignal,
-    private readonly route: Route,
+    private readonly compression: CompressionChoice,
   ) {}
 
   expect(outline: ProcessOutline, method: Method = 'systask.expect'): void {
-    void this.#call(method, { id: this.id, ...outline }).then(
-      ({ result }) => {
-        this.route.takesPacked = Expected.parse(result).takesPacked;
-      },
-      () => undefined,
-    );
+    void this.#call(method, { id: this.id, ...outline });
   }
 
   async round({ memoryPages, parts }: Round): Promise<void> {
@@ -591,7 +568,7 @@ class Sending {
 
   async #sendPart(part: Uint8Array, firstPage?: number): Promise<void> {
     this.#count(part);
-    const packed = this.route.takesPacked && part.length > 0 ? this.#pack(part) : null;
+    const packed = part.length > 0 ? this.#pack(part) : null;
     const body = packed ?? part;
     const { length } = body;
     this.bytes += length;
@@ -601,7 +578,7 @@ class Sending {
       ({ result }) => {
         this.#wanted = SystaskMethods['systask.part'].result.safeParse(result).data?.wanted ?? null;
         this.#bytesInFlight -= length;
-        if (length > 0) this.route.compression.confirmed(length, sentMs, performance.now());
+        if (length > 0) this.compression.confirmed(length, sentMs, performance.now());
       },
       () => undefined,
     );
@@ -626,11 +603,11 @@ class Sending {
 
   /** Null: it goes as it is, which is sooner there. */
   #pack(part: Uint8Array): Uint8Array | null {
-    const { isTrialDue, pays } = this.route.compression;
+    const { isTrialDue, pays } = this.compression;
     if (!pays && !isTrialDue) return null;
     const began = performance.now();
     const packed = packPart(part);
-    this.route.compression.packed(part.length, packed.length, performance.now() - began);
+    this.compression.packed(part.length, packed.length, performance.now() - began);
     return pays ? packed : null;
   }
 

@@ -271,7 +271,7 @@ export class BackupStream {
   }
 
   #reserve(bytes: number): void {
-    if (!this.process.host.reserve(bytes)) throw noRoomForShadow();
+    if (!this.process.host.memory.reserve(bytes)) throw noRoomForShadow();
     this.#shadowBytes += bytes;
   }
 
@@ -281,7 +281,7 @@ export class BackupStream {
   }
 
   #dropShadow(): void {
-    this.process.host.release(this.#shadowBytes);
+    this.process.host.memory.release(this.#shadowBytes);
     this.#shadowBytes = 0;
     this.#shadow = new MemoryCopy();
   }

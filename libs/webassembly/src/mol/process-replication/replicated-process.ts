@@ -373,9 +373,9 @@ export class ReplicatedProcess implements InputLog {
   /** The backup had that room. Other processes, and their checkpoints, must not take it during the replay. */
   #reserveGrowth(upToBytes: number): void {
     const { host, memoryBytes } = this.process;
-    host.release(this.#growthBytes);
+    host.memory.release(this.#growthBytes);
     const bytes = upToBytes - memoryBytes;
-    this.#growthBytes = bytes > 0 && host.reserve(bytes) ? bytes : 0;
+    this.#growthBytes = bytes > 0 && host.memory.reserve(bytes) ? bytes : 0;
   }
 
   #replayReply(): number {

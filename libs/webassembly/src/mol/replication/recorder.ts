@@ -198,7 +198,7 @@ export class Recorder {
     const { ipc, calls } = this.#host;
     // Its node is lost. The server keeps the call, and so its place in any queue, for the process's next copy.
     const place = calls.has(caller) ? (ipc.locate(caller) ?? ipc.index) : ipc.index;
-    if (place !== ipc.index && !ipc.isUp(place) && !ipc.dropPostponed(caller)) {
+    if (place !== ipc.index && !ipc.isUp(place) && !ipc.primaryChange.dropPostponed(caller)) {
       calls.orphan(caller);
       return;
     }

@@ -82,7 +82,7 @@ export class NodeImages {
   readonly #handlers: Handlers = {
     'image.prepare': () => this.#prepare(),
     'image.freeze': () => this.#freeze(this.#current),
-    'image.barrier': () => new Promise((resolve) => this.parts.ipc.barrier(() => resolve({}))),
+    'image.barrier': () => new Promise((resolve) => this.parts.ipc.primaryChange.barrier(() => resolve({}))),
     'image.capture': () => {
       const { inet, reports, exits, ipc, peers } = this.parts;
       Object.assign(this.#current.saved, {

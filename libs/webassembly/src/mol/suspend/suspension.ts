@@ -395,7 +395,7 @@ export class Suspension {
     this.#revoke();
     const state = await load.restoreEnds();
     const { primary, storage } = parts.servers.reopen(state);
-    parts.ipc.becomePrimary(state.places);
+    parts.ipc.primaryChange.becomePrimary(state.places);
     storage.vfs.clearHostDevices();
     installSystemPrograms(storage.vfs);
     const failed = await load.activate();

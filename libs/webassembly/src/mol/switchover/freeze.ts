@@ -42,11 +42,14 @@ export class Freeze {
       this.#gate = Promise.withResolvers();
       holder.disturbed = null;
       if (await holdsWithin(QUIET_TIMEOUT_MS, () => seat.primary.isQuiet)) {
-        ipc.pauseServers();
+        ipc.primaryChange.pauseServers();
         seat.storage.vfs.putBackWaiting();
         seat.storage.ds.putBackWaiting();
         seat.pm.putBackWaiting();
-        const hasReplied = await holdsWithin(BARRIER_TIMEOUT_MS, () => ipc.owedByServers() === 0);
+        const hasReplied = await holdsWithin(
+          BARRIER_TIMEOUT_MS,
+          () => ipc.primaryChange.owedByServers() === 0,
+        );
         // Twice: a reply whose receiver has migrated returns here, and is forwarded between the two.
         if (hasReplied && seat.primary.isQuiet && (await this.#barrier()) && (await this.#barrier())) {
           if (holder.disturbed === null) return;
@@ -66,16 +69,16 @@ export class Freeze {
   async force(handBack: () => void): Promise<boolean> {
     const { ipc, seat } = this.host;
     this.#gate = Promise.withResolvers();
-    ipc.pauseServers();
+    ipc.primaryChange.pauseServers();
     const isQuiet = await holdsWithin(QUIET_TIMEOUT_MS, () => seat()!.primary.isQuiet);
     handBack();
-    await holdsWithin(REPLIES_TIMEOUT_MS, () => ipc.owedByServers() === 0);
+    await holdsWithin(REPLIES_TIMEOUT_MS, () => ipc.primaryChange.owedByServers() === 0);
     return isQuiet;
   }
 
   thaw(): void {
     if (this.#gate === null) return;
-    this.host.ipc.resumeServers();
+    this.host.ipc.primaryChange.resumeServers();
     this.openGate();
     this.host.thawed();
   }
@@ -89,7 +92,7 @@ export class Freeze {
 
   #barrier(): Promise<boolean> {
     let isReached = false;
-    this.host.ipc.barrier(() => {
+    this.host.ipc.primaryChange.barrier(() => {
       isReached = true;
     });
     return holdsWithin(BARRIER_TIMEOUT_MS, () => isReached);

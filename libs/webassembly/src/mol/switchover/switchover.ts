@@ -78,7 +78,7 @@ export class Switchover {
       host.restart(`the DRVM’s primary is now ${host.nodes.nameOf(place.index)}: this container restarts`);
       return;
     }
-    host.ipc.setPrimary(place.index);
+    host.ipc.primaryChange.setPrimary(place.index);
     host.primaryChanged(place);
   }
 
@@ -93,9 +93,9 @@ export class Switchover {
     this.target.undecided = null;
     this.record.learn({ index: host.index, epoch });
     host.onStep('became');
-    host.ipc.becomePrimary(places);
+    host.ipc.primaryChange.becomePrimary(places);
     host.take(seat, incarnations);
-    host.ipc.resumeServers();
+    host.ipc.primaryChange.resumeServers();
     this.#announceToAll();
     this.#reconcileLater();
   }

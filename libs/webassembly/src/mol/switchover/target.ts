@@ -185,7 +185,7 @@ export class SwitchoverTarget {
     }
     const incarnations = new Map(host.nodes.all().map(({ index }) => [index, host.incarnationOf(index)]));
     const seat = host.open(folder.path, state);
-    host.ipc.pauseServers();
+    host.ipc.primaryChange.pauseServers();
     incoming.installed = { seat, places: state.places, incarnations };
     record.completed(epoch);
     record.setPrepared(epoch, from);
@@ -220,7 +220,7 @@ export class SwitchoverTarget {
     this.#incoming = null;
     folder.close();
     if (installed !== null) {
-      this.host.ipc.dropServers();
+      this.host.ipc.primaryChange.dropServers();
       abandonSeat(installed.seat);
     }
     this.record.drop(epoch);

@@ -108,14 +108,14 @@ export function dvosCalls(node: NodeView): SystemCalls {
       if (!isInside(process, at, size)) return EFAULT;
       if (access === 0 || (access & ~(GRANT_READ | GRANT_WRITE)) !== 0) return EINVAL;
       const memory = process.grantMemory(process.endpoint, at, size);
-      const id = process.host.ipc.grantDirect(process.endpoint, to as Endpoint, memory, access);
+      const id = process.host.ipc.grants.direct(process.endpoint, to as Endpoint, memory, access);
       if (id < 0 || process.recharge()) return id;
-      process.host.ipc.revoke(process.endpoint, id);
+      process.host.ipc.grants.revoke(process.endpoint, id);
       return ENOMEM;
     },
 
     revoke(process, id) {
-      const status = process.host.ipc.revoke(process.endpoint, id);
+      const status = process.host.ipc.grants.revoke(process.endpoint, id);
       process.recharge();
       return status;
     },

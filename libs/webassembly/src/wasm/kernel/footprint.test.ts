@@ -28,7 +28,7 @@ test.each([
   }).toThrow(/are free there/);
   expect(kernel.size).toBeGreaterThan(max / 2);
   kernel.endAll(endingOfExit(0));
-  expect(kernel.memoryBytes).toBe(0);
+  expect(kernel.memory.usedBytes).toBe(0);
 });
 
 test('the code of a program counts once, however many run it', async () => {
@@ -43,7 +43,7 @@ test('the code of a program counts once, however many run it', async () => {
   await expect(run(9, 'c')).rejects.toThrow(/needs/);
   await run(10, 'a');
   kernel.endAll(endingOfExit(0));
-  expect(kernel.memoryBytes).toBe(0);
+  expect(kernel.memory.usedBytes).toBe(0);
 });
 
 test('deep stacks that do not fit end their processes, and not a modest one beside them', async () => {
@@ -66,7 +66,7 @@ test('deep stacks that do not fit end their processes, and not a modest one besi
   expect(kernel.has(endpointOf(41))).toBe(true);
   for (const { reason } of endings.values()) expect(reason).toMatch(/^out of memory: its stack/);
   kernel.endAll(endingOfExit(0));
-  expect(kernel.memoryBytes).toBe(0);
+  expect(kernel.memory.usedBytes).toBe(0);
 });
 
 test('grants end where the memory does', async () => {

@@ -72,7 +72,7 @@ describe('fork', () => {
     );
     expect((await machine.ended(1)).exitCode).toBe(30 + 2 * 2 + 1);
     expect((await machine.ended(2)).exitCode).toBe(30 + 2);
-    expect(machine.kernel.memoryBytes).toBe(0);
+    expect(machine.kernel.memory.usedBytes).toBe(0);
   });
 
   test('a fork bomb ends where the memory of the container does, and the rest goes on', async () => {
@@ -89,7 +89,7 @@ describe('fork', () => {
     for (let pid = 1; pid <= 24; pid++) expect((await machine.ended(pid)).exitCode).toBe(0);
     // One that was slow may have forked into the room of those that had ended.
     await until(() => machine.kernel.size === 0);
-    expect(machine.kernel.memoryBytes).toBe(0);
+    expect(machine.kernel.memory.usedBytes).toBe(0);
   });
 });
 
@@ -112,6 +112,6 @@ describe('exec', () => {
             (i32.const 0) (i32.const 0)))))`,
     );
     expect(await machine.ended(1)).toEqual({ exitCode: 2, signal: null, reason: null });
-    expect(machine.kernel.memoryBytes).toBe(0);
+    expect(machine.kernel.memory.usedBytes).toBe(0);
   });
 });

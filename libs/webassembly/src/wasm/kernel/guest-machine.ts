@@ -13,6 +13,7 @@ import {
   restoreGlobals,
 } from './machine-state.js';
 import type { Machines } from './machines.js';
+import { type MemoryLedger } from './memory-ledger.js';
 import type { CompiledModule } from './modules.js';
 import type { Processor } from './processor.js';
 import { STACK_HEADER } from './stack-slot.js';
@@ -21,9 +22,8 @@ import type { WriteTracker } from './write-tracker.js';
 export interface MachineHost {
   readonly processor: Processor;
   readonly machines: Machines;
-  /** Takes memory from the container's budget for guests. @returns false if there is not enough */
-  reserve(bytes: number): boolean;
-  release(bytes: number): void;
+  /** The container's budget for guests. */
+  readonly memory: MemoryLedger;
 }
 
 interface MachineState {
@@ -148,8 +148,8 @@ export abstract class GuestMachine {
     const bytes = blocks.length * BLOCK_BYTES;
     if (bytes > COPY_BYTES_FREE) {
       // Needed only until the former memory is collected.
-      if (!this.host.reserve(bytes)) return false;
-      this.host.release(bytes);
+      if (!this.host.memory.reserve(bytes)) return false;
+      this.host.memory.release(bytes);
     }
     if (!this.mountShared(state.memoryPages)) return false;
     this.restoreMachine(state);

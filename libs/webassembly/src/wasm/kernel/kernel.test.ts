@@ -52,7 +52,7 @@ describe('kernel', () => {
     expect(ending).toEqual({ exitCode: 7, signal: null, reason: null });
     expect(machine.lines).toEqual(expectedWalk(6_000_000, 500_000));
     expect(ticks).toBeGreaterThan(2);
-    expect(machine.kernel.memoryBytes).toBe(0);
+    expect(machine.kernel.memory.usedBytes).toBe(0);
   });
 
   test('a process is kept to its limits of CPU and memory, and who wants all memory is named', async () => {
@@ -107,7 +107,7 @@ describe('kernel', () => {
       here.kernel.departed(endpoint, 0, 1 + move);
       there.kernel.activate(move, endpoint, 1 + move);
       expect(here.kernel.size).toBe(0);
-      expect(here.kernel.memoryBytes).toBe(0);
+      expect(here.kernel.memory.usedBytes).toBe(0);
       here = there;
     }
     expect(await here.ended(1)).toEqual({ exitCode: 7, signal: null, reason: null });
@@ -217,7 +217,7 @@ describe('kernel', () => {
     );
     expect((await machine.ended(1)).exitCode).toBe(0);
     expect(machine.lines).toEqual(['1', '-1', '5']);
-    expect(machine.kernel.memoryBytes).toBe(0);
+    expect(machine.kernel.memory.usedBytes).toBe(0);
   });
 
   test('a program larger than the container is refused with the figures', async () => {

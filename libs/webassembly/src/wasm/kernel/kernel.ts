@@ -135,29 +135,8 @@ export class Kernel implements ProcessHost {
     this.scheduler = new Scheduler(this, (process) => this.#bury(process), options.maxLiveMachines);
   }
 
-  get memoryBytes(): number {
-    return this.memory.usedBytes;
-  }
-
-  get memoryLimitBytes(): number {
-    return this.memory.limitBytes;
-  }
-
-  /** A lower limit takes memory from nobody: it only stops growth until enough has ended. */
-  set memoryLimitBytes(bytes: number) {
-    this.memory.limitBytes = bytes;
-  }
-
   get size(): number {
     return this.#processes.size;
-  }
-
-  reserve(bytes: number): boolean {
-    return this.memory.reserve(bytes);
-  }
-
-  release(bytes: number): void {
-    this.memory.release(bytes);
   }
 
   wake(process: GuestProcess): void {
@@ -260,7 +239,7 @@ export class Kernel implements ProcessHost {
     this.#makeRoom(process, module, bytes, identity.args[0] ?? 'the program');
     this.modules.release(process.module);
     this.scheduler.forget(process);
-    this.ipc.revokeAll(process.endpoint);
+    this.ipc.grants.revokeAll(process.endpoint);
     process.become(identity, module);
     this.streams.forget(process.endpoint);
   }
@@ -524,14 +503,14 @@ export class Kernel implements ProcessHost {
     const { process } = this.#arriving(id);
     if (!process.isShared)
       throw new DrvsError('MigrationFailed', 'the target has no room for a shared memory');
-    if (!this.reserve(THREAD_BYTES))
+    if (!this.memory.reserve(THREAD_BYTES))
       throw this.memory.refusal('the thread for post-copy', THREAD_BYTES, DEFAULT_TERMS);
     try {
       const headStart = new PostCopy(process);
       this.#headStarts.set(process, headStart);
       return headStart.ready;
     } catch (error) {
-      this.release(THREAD_BYTES);
+      this.memory.release(THREAD_BYTES);
       throw error;
     }
   }
@@ -545,7 +524,7 @@ export class Kernel implements ProcessHost {
     if (!this.#headStarts.has(process)) return;
     this.#headStarts.get(process)!.close();
     this.#headStarts.delete(process);
-    this.release(THREAD_BYTES);
+    this.memory.release(THREAD_BYTES);
   }
 
   /** The process that is expected has grown at its source. @throws DrvsError as `expect` */

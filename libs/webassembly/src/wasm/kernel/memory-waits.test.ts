@@ -44,7 +44,7 @@ describe('memory.grow beyond the limit', () => {
     await until(() => asked.length === 1);
     kernel.signal(endpointOf(1), SIGUSR1);
     await until(() => lines.length === 4);
-    kernel.memoryLimitBytes = 512 * MIB;
+    kernel.memory.limitBytes = 512 * MIB;
     asked[0]!.reply(true);
     await machine.ended(1);
     expect(lines).toEqual(['0', '0', '7', '7', '1']);

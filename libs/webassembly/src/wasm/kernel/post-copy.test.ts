@@ -99,7 +99,7 @@ describe('post-copy', () => {
     target.kernel.activate(ID, ENDPOINT, 2);
     expect((await target.ended(1)).exitCode).toBe(0);
     expect(target.lines).toEqual(expected);
-    expect(target.kernel.memoryBytes).toBe(0);
+    expect(target.kernel.memory.usedBytes).toBe(0);
   });
 
   test('called off in the middle, it goes on at the source as if it had never run elsewhere', async () => {
@@ -109,7 +109,7 @@ describe('post-copy', () => {
     source.kernel.thaw(ENDPOINT);
     await source.ended(1);
     expect([...source.lines]).toEqual(await undisturbed());
-    expect(target.kernel.memoryBytes).toBe(0);
+    expect(target.kernel.memory.usedBytes).toBe(0);
     expect(target.endings.size).toBe(0);
   });
 });

@@ -23,7 +23,7 @@ import { GuestMachine, type MachineHost, NO_BYTES } from './guest-machine.js';
 import type { HeapEntry } from './heap.js';
 import type { InputLog } from './input-log.js';
 import { copyOfInterrupted, type Interrupted } from './interrupted.js';
-import type { Account, MemoryLedger } from './memory-ledger.js';
+import type { Account } from './memory-ledger.js';
 import type { MemoryWaits } from './memory-waits.js';
 import type { CompiledModule } from './modules.js';
 import { SignalState } from './signal-state.js';
@@ -58,7 +58,6 @@ export interface ProcessIdentity {
 
 export interface ProcessHost extends MachineHost {
   readonly ipc: IpcKernel;
-  readonly memory: MemoryLedger;
   readonly memoryWaits: MemoryWaits;
   readonly streams: GuestStreams;
   /**
@@ -66,8 +65,6 @@ export interface ProcessHost extends MachineHost {
    * @returns the reply's data, valid until the next call; null if the primary must be asked
    */
   serveLocally(process: GuestProcess, server: Endpoint, data: Uint8Array): Uint8Array | null;
-  /** The container's budget for guests. */
-  readonly memoryLimitBytes: number;
   wake(process: GuestProcess): void;
   /** Notifies the user that `process` has reached a limit; it continues. */
   limited(process: GuestProcess, text: string): void;

@@ -42,13 +42,13 @@ export class Scheduler {
   #vcpuMs = 0;
 
   constructor(
-    host: Pick<ProcessHost, 'processor' | 'memoryLimitBytes' | 'reserve' | 'release'>,
+    host: Pick<ProcessHost, 'processor' | 'memory'>,
     /** The process's turn has ended it. */
     private readonly onEnded: (process: GuestProcess) => void,
     private readonly maxLive = MAX_LIVE_MACHINES,
   ) {
     this.processor = host.processor;
-    this.vcpus = new VcpuPool(host, {
+    this.vcpus = new VcpuPool(host.memory, {
       called: (process) => this.#turn(process, performance.now()),
       returned: (process) => this.adopt(process),
       used: (cpuMs) => {

@@ -173,7 +173,7 @@ export class SimulatedNode {
 
   learnPrimary(index: number): void {
     this.primaryIndex = index;
-    this.ipc.setPrimary(index);
+    this.ipc.primaryChange.setPrimary(index);
   }
 
   abandonGuests(): void {

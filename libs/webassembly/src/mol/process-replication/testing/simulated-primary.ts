@@ -111,13 +111,13 @@ export class SimulatedPrimary {
       },
       SERVER_PRIVILEGES,
     );
-    ipc.pauseServers();
+    ipc.primaryChange.pauseServers();
     node.primary = this;
     node.primaryIndex = node.index;
-    ipc.becomePrimary(this.replica.places);
+    ipc.primaryChange.becomePrimary(this.replica.places);
     for (const { index } of this.nodes.all()) if (!this.nodes.isUp(index)) this.nodeLost(index);
     this.protection.resume();
-    ipc.resumeServers();
+    ipc.primaryChange.resumeServers();
   }
 
   /** As `Primary.nodeLost`. */

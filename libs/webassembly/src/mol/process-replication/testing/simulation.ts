@@ -204,12 +204,12 @@ class Simulation {
   #takeMemory(): void {
     for (const index of this.#besides([this.#primary.entry.index])) {
       const { kernel } = this.#nodes[index]!;
-      kernel.memoryLimitBytes = kernel.memoryBytes;
+      kernel.memory.limitBytes = kernel.memory.usedBytes;
     }
   }
 
   #giveMemory(): void {
-    for (const { kernel } of this.#nodes) kernel.memoryLimitBytes = MEMORY_BYTES;
+    for (const { kernel } of this.#nodes) kernel.memory.limitBytes = MEMORY_BYTES;
   }
 
   #cutOff(node: SimulatedNode): void {

@@ -290,7 +290,7 @@ export class ReincarnationServer implements Server {
     service.lastFailure = reason;
     if (this.#isRenewing) return;
     this.#isRenewing = true;
-    ipc.pauseServers();
+    ipc.primaryChange.pauseServers();
     // Not within the call at which it failed.
     setImmediate(() => void this.#renew(`${formatEndpoint(server)} was restarted: ${reason}`));
   }
@@ -301,7 +301,7 @@ export class ReincarnationServer implements Server {
       this.#rate.count();
       await released();
       for (const { server, caller, message, data } of this.#unreplied)
-        ipc.putBack(server, caller, message, data);
+        ipc.primaryChange.putBack(server, caller, message, data);
       this.#unreplied = [];
       await renew();
       report(text);
@@ -314,7 +314,7 @@ export class ReincarnationServer implements Server {
 
   /** Calls that were taken and will get no reply are resent. */
   recall(): void {
-    for (const endpoint of this.#services.keys()) this.#host.ipc.recall(endpoint);
+    for (const endpoint of this.#services.keys()) this.#host.ipc.primaryChange.recall(endpoint);
   }
 }
 

@@ -144,7 +144,7 @@ describe('a container with several vCPUs', () => {
     scheduler.cpuMilli = 1000;
     await until(() => scheduler.vcpus.threads === 0);
     for (const pid of [1, 2, 3]) expect((await finish(machine, pid)).exitCode).toBe(0);
-    expect(machine.kernel.memoryBytes).toBe(0);
+    expect(machine.kernel.memory.usedBytes).toBe(0);
   });
 
   test('goes on without threads where they would take much of the programs’ memory', async () => {

@@ -1,4 +1,5 @@
-import type { GuestProcess, ProcessHost } from '../process.js';
+import { type MemoryLedger } from '../memory-ledger.js';
+import type { GuestProcess } from '../process.js';
 import { MAX_GLOBALS } from './mailbox.js';
 import { type Queued, RunQueues } from './run-queues.js';
 import { THREAD_BYTES, VcpuThread } from './thread.js';
@@ -58,7 +59,7 @@ export class VcpuPool {
   #hasFailed = false;
 
   constructor(
-    private readonly memory: Pick<ProcessHost, 'memoryLimitBytes' | 'reserve' | 'release'>,
+    private readonly memory: MemoryLedger,
     private readonly events: PoolEvents,
   ) {}
 
@@ -191,7 +192,7 @@ export class VcpuPool {
   /** Starts a thread if there are fewer than `wanted`, and may be more. */
   #grow(wanted: number): void {
     if (this.#hasFailed || this.#threads.size >= Math.min(wanted, this.#limit)) return;
-    const fits = (this.#threads.size + 1) * THREAD_BYTES <= MAX_THREADS_SHARE * this.memory.memoryLimitBytes;
+    const fits = (this.#threads.size + 1) * THREAD_BYTES <= MAX_THREADS_SHARE * this.memory.limitBytes;
     if (!fits || !this.memory.reserve(THREAD_BYTES)) return;
     let vcpu = 0;
     while (this.#threads.has(vcpu)) vcpu++;
