@@ -1,11 +1,11 @@
 import { randomFillSync } from 'node:crypto';
 import { KNOWN_IMPORTS } from '../../loader/imports.js';
 import type { SystemCall } from '../kernel/caller.js';
-import * as clocks from './clocks.js';
+import { clock_res_get, clock_time_get, poll_oneoff, unstable_poll_oneoff } from './clocks.js';
 import * as descriptors from './descriptors.js';
 import * as environment from './environment.js';
 import * as paths from './paths.js';
-import * as process from './process.js';
+import { proc_exit, proc_raise, randomCall, sched_yield } from './process.js';
 import * as sockets from './sockets.js';
 import * as unstable from './unstable.js';
 
@@ -13,13 +13,17 @@ import * as unstable from './unstable.js';
 export function createWasiCalls(random: (target: Uint8Array) => void): Record<string, SystemCall> {
   // These modules export each call under its name in WASI.
   const exported: Record<string, unknown> = {
-    ...clocks,
     ...descriptors,
     ...environment,
     ...paths,
-    ...process,
     ...sockets,
-    random_get: process.randomCall(random),
+    clock_res_get,
+    clock_time_get,
+    poll_oneoff,
+    proc_exit,
+    proc_raise,
+    sched_yield,
+    random_get: randomCall(random),
   };
   const calls = KNOWN_IMPORTS.filter(({ module }) => module === 'wasi_snapshot_preview1');
   return Object.fromEntries(calls.map(({ name }) => [name, exported[name] as SystemCall]));
@@ -35,5 +39,5 @@ export const wasiUnstableCalls: Record<string, SystemCall> = {
   fd_seek: unstable.unstable_fd_seek,
   fd_filestat_get: unstable.unstable_fd_filestat_get,
   path_filestat_get: unstable.unstable_path_filestat_get,
-  poll_oneoff: clocks.unstable_poll_oneoff,
+  poll_oneoff: unstable_poll_oneoff,
 };
