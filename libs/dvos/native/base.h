@@ -23,8 +23,6 @@
 
 /* step-memory.c. Tells the process that waits for a rank why that is about to be killed. */
 void step_memory_mark(pid_t parent);
-/* As waitpid with WNOHANG among the options. A child whose peak was above its step's limit counts as killed there. */
-pid_t step_memory_waitpid(pid_t pid, int *status, int options);
 
 /* activation.c. Activates the DRVM's own software environment for a program that is about to be executed. */
 void activate_environment(const char *program);

@@ -119,7 +119,7 @@ static void reap(void *unused) {
   }
   pid_t child;
   int new_status;
-  while ((child = step_memory_waitpid(-1, &new_status, WNOHANG | WUNTRACED | WCONTINUED | __WALL)) > 0) {
+  while ((child = waitpid(-1, &new_status, WNOHANG | WUNTRACED | WCONTINUED | __WALL)) > 0) {
     if (child == pid && phase == RUNNING) note_change(new_status);
     if (child == helper && (WIFEXITED(new_status) || WIFSIGNALED(new_status))) helper = 0;
   }

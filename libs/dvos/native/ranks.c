@@ -184,7 +184,7 @@ static void take_signal(void *unused) {
   bool is_hangup = signal.ssi_signo == SIGHUP && signal.ssi_code == SI_KERNEL && getsid(0) == getpid();
   if (is_hangup || (signal.ssi_signo != SIGCHLD && signal.ssi_pid > 1)) ranks_signal(signal.ssi_signo, false);
   for EACH(rank) {
-    if (rank->pid == 0 || step_memory_waitpid(rank->pid, &rank->status, WNOHANG) <= 0) continue;
+    if (rank->pid == 0 || waitpid(rank->pid, &rank->status, WNOHANG) <= 0) continue;
     rank->pid = 0;
     running--;
     rank->status = mpi_rank_ended(rank - ranks, rank->status);

@@ -90,21 +90,24 @@ export function stepTests() {
     );
   });
 
-  test('a brief peak above its --mem ends a step on any node, and a mapped file does not', async () => {
-    const peak = 'b"x" * (100 << 20)';
-    const mapped = 'm = mmap.mmap(os.open("/home/large", 0), 0, prot=mmap.PROT_READ); m[::4096]';
-    const python = (code: string): string => `python3 -c 'import mmap, os, time; ${code}'`;
+  test('a step ends above its --mem on any node, and never for a file that it maps', async () => {
+    const python = (code: string): string => `python3 -c 'import mmap, os, subprocess, time; ${code}'`;
+    const greedy = python('data = b"x" * (100 << 20); time.sleep(3000)');
+    const map = (path: string): string =>
+      `m = mmap.mmap(os.open("${path}", 0), 0, prot=mmap.PROT_READ); m[::4096]`;
+    const churn = '[len(b"x" * (40 << 20)) for _ in range(9)]';
+    const step = 'srun -N 1 -n 1 -r 0 --mem=70';
     const id = await submit(
-      '-N 2 --mem=200',
-      `exec 2>/dev/null; truncate -s 100M /home/large
-      for node in 0 1; do srun -N 1 -n 1 -r $node --mem=70 sh -c '"$@"; true' sh ${python(peak)}; echo $?; done
-      srun -N 1 -n 1 --mem=70 ${python(`${peak}; time.sleep(3000)`)}; echo $?
-      srun -N 1 -n 1 --mem=70 ${python(mapped)}; echo $?
-      srun -N 1 -n 1 --mem=70 ${python(`[len(b"x" * (40 << 20)) for _ in range(9)]; ${mapped}; time.sleep(0.5)`)}; echo $?
+      '-N 2 --mem=300',
+      `exec 2>/dev/null; truncate -s 100M /home/large; head -c 100M /dev/zero >/tmp/large
+      for node in 0 1; do ${step} -r $node sh -c '"$@"; true' sh ${greedy}; echo $?; done
+      ${step} ${python(`${churn}; ${map('/home/large')}; m.close()`)}; echo $?
+      ${step} ${python(`${map('/tmp/large')}; time.sleep(0.5)`)}; echo $?
+      ${step} ${python('data = b"x" * (50 << 20); [subprocess.run("true") for _ in range(300)]')}; echo $?
       sacct -nP -o State -j $SLURM_JOB_ID | tail -5; rm /home/large`,
     );
     expect(await completed(id)).toBe(
-      `1\n1\n1\n0\n0\n${'OUT_OF_MEMORY\n'.repeat(3)}${'COMPLETED\n'.repeat(2)}`,
+      `1\n1\n0\n0\n0\n${'OUT_OF_MEMORY\n'.repeat(2)}${'COMPLETED\n'.repeat(3)}`,
     );
   });
 
