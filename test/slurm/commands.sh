@@ -133,7 +133,28 @@ show 'sinfo -R'
 show 'sacctmgr show qos; sacctmgr -P show qos format=name,priority,maxwall'
 show 'sshare | head -n 2; sshare -P -l | head -n 1'
 
+submit -H -J former -o %x.out --wrap 'echo $SLURM_JOB_NAME'
+show 'scontrol update JobId=$job Name=renamed; squeue -h -o %j; scontrol release $job'
+settle
+show 'cat former.out'
+show 'scontrol write batch_script $job; tail -n 1 slurm-$job.sh; scontrol write batch_script $job - | head -n 1'
+
 job=none
+cat >programs <<'END'
+# The offset follows the order of the list.
+1,0 sh -c 'IFS=/; echo "$*"' sh %t:%o 'a %t' b\ c
+END
+show 'srun -Q -l --multi-prog programs | sort'
+printf '%s\n' '0 echo first \' 'line' '* echo %t %o' >programs
+show 'srun -Q -n 2 --multi-prog programs last | tr " " . | sort'
+show 'echo 0 true >programs; srun -Q -n 2 --multi-prog programs'
+for tasks in 1 2; do
+  show "srun -Q -n $tasks sh -c 'seq 99999 && seq 99999 >&2 && touch ended.$tasks' 2>&1 | head -n 1; ls ended.$tasks"
+done
+show 'srun -Q -n 2 -l -o 1 sh -c "echo out; echo error >&2" 2>&1 | sort'
+for command in 'sbatch missing.sh' 'sbatch --nonsense' 'srun --mem 1T true' 'srun -Q false' 'salloc -Q missing' 'squeue -j 9999'; do
+  show "SLURM_EXIT_ERROR=42 $command"
+done
 show 'printf "#!/bin/sh\nexit 5\n" | sbatch --wait -Q'
 show 'A=1 B=2 sbatch -Q -W --export=A,C=3 -o export.out --wrap "echo \$A.\$B.\$C"; cat export.out'
 show 'sbatch -Q -W --open-mode=append -o export.out -i plain.sh --wrap "head -n 1"; cat export.out'

@@ -29,6 +29,9 @@ void actions_say(const char *format, ...) {
   va_end(arguments);
 }
 
+/* For a failure of srun or salloc itself, as in slurm/requests.ts. */
+static int error_code(void) { return (uint8_t)atoi(getenv("SLURM_EXIT_ERROR") ?: "") ?: 1; }
+
 static void print(int fd) {
   if (dprintf(fd, "%s", take()) >= 0 || fd != STDOUT) return;
   if (errno == EPIPE) die_of(SIGPIPE);
@@ -64,7 +67,7 @@ static void redirect(void) {
   if (*mode == 'k') set_aside(path, mode + 1);
   if (*mode == 't' && mode[1] && is_older(path, atoll(mode + 1))) set_aside(path, strchrnul(mode, '.'));
   int fd = open(path, *mode == 'r' ? O_RDONLY : O_WRONLY | O_CREAT | O_APPEND | (*mode == 't' ? O_TRUNC : 0), 0666);
-  if (fd < 0) fail(1, "error: cannot open %s: %m", path);
+  if (fd < 0) fail(error_code(), "error: cannot open %s: %m", path);
   dup2(fd, stream);
   close(fd);
 }
@@ -117,7 +120,8 @@ static _Noreturn void execute_rest(void) {
   execvp(*arguments, arguments);
   int error = errno;
   bool lacks_interpreter = error == ENOENT && strchr(*arguments, '/') && access(*arguments, F_OK) == 0;
-  fail(error, "error: execve(): %s: %s", *arguments, lacks_interpreter ? "its interpreter was not found" : strerror(error));
+  int code = strcmp(program_invocation_short_name, "salloc") == 0 ? error_code() : error;
+  fail(code, "error: execve(): %s: %s", *arguments, lacks_interpreter ? "its interpreter was not found" : strerror(error));
 }
 
 static void answer(void) {

@@ -6,6 +6,8 @@
 void slurm_answer(const char *kind, const char *path, const char *text);
 void slurm_ask(char **fields, size_t count);
 void slurm_forget(void);
+/* Whether standard output and standard error are one pipe. */
+bool slurm_has_one_pipe(void);
 
 /* actions.c */
 void actions_run(char **words);

@@ -5,11 +5,13 @@
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <termios.h>
 
 typedef struct {
   int from, to;
+  /* NULL: the bytes pass as they come. */
   const char *label;
   Buffer line;
 } Output;
@@ -24,12 +26,15 @@ typedef struct {
 
 /* Slurm's SIG_OOM, which reads as signal 125. */
 enum { STATUS_OUT_OF_MEMORY = 253 };
+/* How long output is still read after the last rank has ended. A filter, such as tee in a process substitution, ends just after it. */
+enum { LAST_OUTPUT_MS = 1000 };
 
 static Rank ranks[MAX_RANKS], *top = ranks;
 static int signal_fd, running;
 static bool kills_on_failure, is_raw, is_input_ended, is_reported;
 /* `--wait`: how long the ranks may outlast the first that ends, and when that time is over. 0: no limit. */
 static int64_t wait_ms, wait_end_ms;
+static int64_t last_exit_ms;
 static struct termios saved_modes;
 /* What some rank has not read yet. It ends at the offset `input_end`. */
 static Buffer input;
@@ -69,7 +74,13 @@ static void become_rank(void) {
   }
 }
 
-/* Returns true in the child. Without a label, that keeps the standard streams. */
+/* As in Slurm, a rank goes on when the reader of srun's output has left, so it must not write to that pipe itself. */
+static bool is_piped_by_srun(int stream) {
+  struct stat file;
+  return stream != STDIN && strcmp(program_invocation_short_name, "srun") == 0 && fstat(stream, &file) == 0 && S_ISFIFO(file.st_mode);
+}
+
+/* Returns true in the child. Without a label, that keeps the standard streams, except srun's pipes. */
 bool ranks_fork(const char *label) {
   if (top == ranks + MAX_RANKS) fail(1, "error: too many tasks");
   if (top == ranks) signal_fd = open_signal_fd((int[]){SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGTTIN, 0});
@@ -77,20 +88,25 @@ bool ranks_fork(const char *label) {
   signal(SIGPIPE, SIG_IGN);
   Rank *rank = top++;
   *rank = (Rank){.input_fd = -1, .outputs = {{.from = -1, .to = -1}, {.from = -1, .to = -1}}};
-  int child_fds[STREAMS];
-  for (int stream = 0; label && stream < STREAMS; stream++) {
+  int child_fds[STREAMS] = {-1, -1, -1};
+  for (int stream = 0; stream < STREAMS; stream++) {
+    if (!label && !is_piped_by_srun(stream)) continue;
+    if (!label && stream == STDERR && slurm_has_one_pipe()) {
+      child_fds[STDERR] = dup(child_fds[STDOUT]);
+      continue;
+    }
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0) fail(1, "error: cannot start a task: %m");
     int own = ends[stream == STDIN];
     child_fds[stream] = ends[stream != STDIN];
     fcntl(own, F_SETFL, O_NONBLOCK);
     if (stream == STDIN) rank->input_fd = own;
-    else rank->outputs[stream - 1] = (Output){own, fcntl(stream, F_DUPFD_CLOEXEC, STREAMS), strdup(label), {0}};
+    else rank->outputs[stream - 1] = (Output){own, fcntl(stream, F_DUPFD_CLOEXEC, STREAMS), label ? strdup(label) : NULL, {0}};
   }
   if ((rank->pid = fork()) < 0) fail(1, "error: cannot start a task: %m");
-  for (int stream = 0; label && stream < STREAMS; stream++) {
-    if (rank->pid == 0) dup2(child_fds[stream], stream);
-    close(child_fds[stream]);
+  for (int stream = 0; stream < STREAMS; stream++) {
+    if (rank->pid == 0 && child_fds[stream] >= 0) dup2(child_fds[stream], stream);
+    close_fd(&child_fds[stream]);
   }
   if (rank->pid == 0) become_rank();
   running++;
@@ -113,7 +129,7 @@ void ranks_signal(int number, bool with_descendants) {
 
 static void write_lines(Output *output, bool is_last) {
   Buffer *line = &output->line, text = {0};
-  while (line->length > 0) {
+  while (output->label && line->length > 0) {
     uint8_t *start = buffer_data(line), *end = memchr(start, '\n', line->length);
     if (!end && !is_last && line->length < MAX_DATA_BYTES) break;
     size_t length = end ? (size_t)(end - start + 1) : line->length;
@@ -122,13 +138,13 @@ static void write_lines(Output *output, bool is_last) {
     if (!end && *output->label) buffer_append(&text, "\n", 1);
     buffer_drop(line, length);
   }
-  while (text.length > 0) {
-    ssize_t count = buffer_write(&text, output->to);
+  for (Buffer *ready = output->label ? &text : line; ready->length > 0;) {
+    ssize_t count = buffer_write(ready, output->to);
     if (is_transient(count)) poll(&(struct pollfd){.fd = output->to, .events = POLLOUT}, 1, -1);
-    else if (count < 0 && errno == EPIPE) break;
+    else if (count < 0 && errno == EPIPE) buffer_drop(ready, ready->length);
     else if (count < 0) fail(1, "error: cannot write the output: %m");
   }
-  if (is_last || text.length > 0) close_fd(&output->from);
+  if (is_last) close_fd(&output->from);
   buffer_free(&text);
 }
 
@@ -187,6 +203,7 @@ static void take_signal(void *unused) {
     if (rank->pid == 0 || waitpid(rank->pid, &rank->status, WNOHANG) <= 0) continue;
     rank->pid = 0;
     running--;
+    last_exit_ms = now_ms();
     rank->status = mpi_rank_ended(rank - ranks, rank->status);
     if (rank->status == 0 || !kills_on_failure || kill_at_ms) continue;
     kill_at_ms = now_ms() + KILL_WAIT_MS;
@@ -210,6 +227,18 @@ static void watch_wait_limit(void) {
   wait_ms = 0;
 }
 
+/* Returns whether any is still open. */
+static bool watch_outputs(void) {
+  bool is_open = false;
+  for EACH(rank) {
+    for (Output *output = rank->outputs; output < rank->outputs + 2; output++) {
+      loop_watch(output->from, POLLIN, read_output, output);
+      is_open |= output->from >= 0;
+    }
+  }
+  return is_open;
+}
+
 const char *ranks_watch(void) {
   if (top == ranks || is_reported) return NULL;
   if (running > 0) {
@@ -220,9 +249,11 @@ const char *ranks_watch(void) {
     watch_kill_wait();
     watch_input();
     loop_watch(signal_fd, POLLIN, take_signal, NULL);
-    for EACH(rank) {
-      for (int index = 0; index < 2; index++) loop_watch(rank->outputs[index].from, POLLIN, read_output, &rank->outputs[index]);
-    }
+    watch_outputs();
+    return NULL;
+  }
+  if (now_ms() < last_exit_ms + LAST_OUTPUT_MS && watch_outputs()) {
+    loop_wake_at(last_exit_ms + LAST_OUTPUT_MS);
     return NULL;
   }
   static char statuses[7 * MAX_RANKS];

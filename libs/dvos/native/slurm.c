@@ -79,7 +79,7 @@ void slurm_answer(const char *kind, const char *path, const char *text) {
   for (int index = 0; index < 4; index++) buffer_append_string(&invocation, fields[index]);
 }
 
-static bool is_one_pipe(void) {
+bool slurm_has_one_pipe(void) {
   struct stat out, err;
   return fstat(STDOUT, &out) == 0 && fstat(STDERR, &err) == 0 && S_ISFIFO(out.st_mode) && out.st_ino == err.st_ino;
 }
@@ -99,7 +99,7 @@ static void carry_out_response(void) {
 
 /* Whether a slow first response is reported. Some commands wait by design, and tools take all of sbatch's output for the id. */
 static bool reports_wait(const char *name) {
-  if (strcmp(name, "sbatch") == 0) return !is_one_pipe();
+  if (strcmp(name, "sbatch") == 0) return !slurm_has_one_pipe();
   if (strcmp(name, "srun") == 0 || strcmp(name, "salloc") == 0) return isatty(STDERR) && !getenv("SLURM_JOB_ID");
   return strcmp(name, "ssh") != 0 && strcmp(name, "apptainer") != 0 && !strstr(name, "singularity");
 }
@@ -118,7 +118,7 @@ int slurm_main(const char *name, char **arguments) {
   buffer_append_string(&invocation, hex_of(random, sizeof random));
   buffer_append_string(&invocation, directory);
   add_number(mask);
-  add_number(is_one_pipe());
+  add_number(slurm_has_one_pipe());
   add_list(arguments);
   if (strcmp(name, "sbatch") == 0 || strcmp(name, "srun") == 0) limits_export();
   add_list(environ);

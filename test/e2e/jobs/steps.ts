@@ -111,6 +111,29 @@ export function stepTests() {
     );
   });
 
+  test('a job that a step submits inherits the user’s SLURM_ variables, and none of that job or step', async () => {
+    const { stdout } = await bash(`export SLURM_MINE=kept show='env | grep ^SLURM | cut -d = -f 1 | sort'
+      sbatch -QW -o direct.names --wrap "$show"
+      sbatch -QW -a 1 --ntasks-per-node=1 -c 1 -m block -A a -d singleton --mem-per-cpu=50 -o /dev/null --wrap 'srun sbatch -QW -o nested.names --wrap "$show"'
+      diff direct.names nested.names; grep MINE nested.names`);
+    expect(stdout).toBe('SLURM_MINE\n');
+  });
+
+  test('srun passes on a prompt at once, keeps the order of one pipe, and waits for a task’s filter', async () => {
+    const id = await submit(
+      '-n 2 -N 1',
+      `srun -n 1 sh -c 'printf ask; until [ -e /tmp/asked ]; do sleep 0.1; done' | { head -c 3; echo; touch /tmp/asked; }
+      srun -n 1 sh -c 'echo 1; echo 2 >&2; echo 3' 2>&1 | xargs
+      for tasks in 1 2; do srun -n $tasks bash -c 'exec > >(sleep 0.1; cat); echo late' | xargs; done`,
+    );
+    expect(await completed(id)).toBe('ask\n1 2 3\nlate\nlate late\n');
+  });
+
+  test('a step of one task takes only the input that it reads', async () => {
+    const id = await submit('-n 1', 'seq 3 | while read -r line; do srun echo $line; done');
+    expect(await completed(id)).toBe('1\n2\n3\n');
+  });
+
   test('a job and its steps get the soft limits of sbatch and srun, as --propagate chooses', async () => {
     const { stdout } = await bash(`ulimit -Ss 32768 -Sn 700; export show='echo $(ulimit -s) $(ulimit -n)'
       printf '#!/bin/bash\neval "$show"; ulimit -Ss unlimited; srun bash -c "$show"; env | grep -c RLIMIT' >limits.sh

@@ -1,4 +1,12 @@
 // The intended differences from Slurm 22.05. A fault of DRVS does not belong here.
+//
+// No generated script shows the following, so they have no rule below:
+// - A step of one task on srun's node reads srun's input itself. Slurm's srun reads ahead and discards the rest, which ends a
+//   `while read` loop early. How much it discards depends on timing, so a correct script gives srun its own input.
+// - A step can exceed its --mem between two samples, or in shared memory, as on a Slurm that polls. A move restores a task into
+//   one control group, which holds the job's limit, and the kernel's other counters include mapped files.
+// - A job that is submitted from a job inherits no variable that describes that one. On Slurm, a stale SLURM_CPUS_PER_TASK or
+//   SLURM_MEM_PER_CPU makes its steps fail.
 import type { Result } from './results.js';
 
 interface Difference {

@@ -2,7 +2,7 @@ import { DrvsError, type ErrorCode } from '@drvs/contracts';
 
 /** A refusal in Slurm's words, which scripts match, so it is not translated. */
 export class JobError extends DrvsError {
-  readonly exitCode: number;
+  readonly exitCode: number | undefined;
   /** A command prints this before each line, in place of `NAME: error: `. `NAME` stands for its name. */
   readonly prefix: string | undefined;
 
@@ -11,7 +11,7 @@ export class JobError extends DrvsError {
     options: { code?: ErrorCode; hint?: string; exitCode?: number; prefix?: string } = {},
   ) {
     super(options.code ?? 'InvalidInput', message, { hint: options.hint });
-    this.exitCode = options.exitCode ?? 1;
+    this.exitCode = options.exitCode;
     this.prefix = options.prefix;
   }
 }

@@ -12,7 +12,7 @@ const VARIABLES = {
     `${OF_ALLOCATION} job-name= output= error= input= export= open-mode= array|array-inx= distribution= requeue no-requeue wait
     ignore-pbs container=`,
   ],
-  salloc: ['SALLOC', `${OF_ALLOCATION} container=`],
+  salloc: ['SALLOC', `${OF_ALLOCATION} container= immediate?`],
   /** In a job, variables of these names describe that job. */
   srunOutsideJob: [
     'SLURM',
@@ -21,7 +21,7 @@ const VARIABLES = {
   srun: [
     'SLURM',
     `label|labelio exact export|export-env= overcommit unbuffered|unbufferedio time|timelimit= open-mode= input|stdinmode=
-    output|stdoutmode= error|stderrmode= chdir|remote-cwd= chdir|working-dir= prolog= epilog= task-prolog= task-epilog=`,
+    output|stdoutmode= error|stderrmode= chdir|remote-cwd= chdir|working-dir= prolog= epilog= task-prolog= task-epilog= immediate?`,
   ],
   srunOwn: ['SRUN', 'cpus-per-task= export|export-env= container='],
   squeue: [

@@ -181,6 +181,7 @@ function memoryOf(options: Options, gpusPerPart: number, defaultPerCpuMiB: numbe
   if (MEMORY_OPTIONS.filter((name) => options.has(name)).length > 1)
     throw new JobError('--mem, --mem-per-cpu, and --mem-per-gpu are mutually exclusive.', {
       prefix: 'NAME: fatal: ',
+      exitCode: 1,
     });
   const [perPart, perCpu = defaultPerCpuMiB, perGpu] = MEMORY_OPTIONS.map((name) =>
     parsed(options, name, parseMiB),

@@ -10,7 +10,7 @@ import { TASK_USER } from '../jobs/running/job-environment.js';
 import { noteActivation } from './activate.js';
 import { sprio, sshare } from './fair-share.js';
 import { Question, readInvocation } from './guest-request.js';
-import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
+import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import { Listings } from './listings.js';
 import { EarlyOutput, parsePositive } from './options.js';
 import { sstat } from './running-steps.js';
@@ -56,9 +56,13 @@ export class SlurmRequests {
 
   /** @returns the response as slurm.c reads it. After a rejection, the command asks again. */
   async serve(task: Task, [kind, ...fields]: string[], signal: AbortSignal): Promise<string> {
-    const respond = (): Promise<Actions> => {
+    let errorCode = 1;
+    const respond = async (): Promise<Actions> => {
       signal.throwIfAborted();
-      return kind === 'slurm' ? this.#invoke(task, fields, signal) : this.#followUp(fields, signal);
+      if (kind !== 'slurm') return this.#followUp(fields, signal);
+      const invocation = this.#invocationOf(task, fields, signal);
+      errorCode = errorCodeOf(invocation);
+      return this.#invoke(invocation);
     };
     // These two are taken for dead when they have no request waiting (jobs/running/callers.ts).
     const responding = ['srun', 'salloc'].includes(fields[0] ?? '')
@@ -67,20 +71,23 @@ export class SlurmRequests {
     const actions = await responding.catch((error: unknown) => {
       signal.throwIfAborted();
       this.deps.signal.throwIfAborted();
-      return actionsFor(error, fields[0] ?? '');
+      return actionsFor(error, fields[0] ?? '', errorCode);
     });
     return `0 ${actions.join('\0')}`;
   }
 
-  async #invoke({ pid, record }: Task, fields: string[], signal: AbortSignal): Promise<Actions> {
+  #invocationOf({ pid, record }: Task, fields: string[], signal: AbortSignal): GuestInvocation {
     const { user = TASK_USER, personId } = record;
     const manages = this.deps.people.rights.managesIn(record);
-    const invocation = readInvocation(fields, { pid, user, manages, personId, signal });
+    return readInvocation(fields, { pid, user, manages, personId, signal });
+  }
+
+  async #invoke(invocation: GuestInvocation): Promise<Actions> {
     const command = COMMANDS.get(invocation.name);
     if (command === undefined) throw new JobError('no such command', { exitCode: 2 });
     const reply = await command({ ...this.deps, timeFormat: invocation.env.SLURM_TIME_FORMAT }, invocation);
     if (Array.isArray(reply)) return reply;
-    const { name, token } = invocation;
+    const { name, token, user } = invocation;
     const end = reply.repeatSeconds ? ['out', '\n', ...ask(name, 'repeat', reply.repeatSeconds)] : SUCCESS;
     return this.#listings.firstPage(name, token, { user, lines: reply.lines[Symbol.iterator](), end });
   }
@@ -96,13 +103,18 @@ export class SlurmRequests {
   }
 }
 
-function actionsFor(thrown: unknown, name: string): Actions {
+const errorCodeOf = ({ name, env }: GuestInvocation): number =>
+  (['sbatch', 'srun', 'salloc'].includes(name) && Number.parseInt(env.SLURM_EXIT_ERROR ?? '', 10) & 0xff) ||
+  1;
+
+/** @param errorCode the exit code for an error that states none */
+function actionsFor(thrown: unknown, name: string, errorCode: number): Actions {
   if (thrown instanceof Question) return thrown.actions;
   if (thrown instanceof EarlyOutput) return ['out', thrown.message, ...SUCCESS];
   const { code, message, hint } = DrvsError.from(thrown);
   // The primary is moving, or has no room for another listing.
   if (code === 'OperationUnderWay') throw thrown;
-  const { exitCode = 1, prefix = 'NAME: error: ' } = thrown instanceof JobError ? thrown : {};
+  const { exitCode = errorCode, prefix = 'NAME: error: ' } = thrown instanceof JobError ? thrown : {};
   const lines = [...message.split('\n'), ...(hint ? [hint] : [])];
   return [
     'err',

@@ -36,6 +36,19 @@ const READER = new OptionReader(
 const MAX_ENVIRONMENT_BYTES = 512 * 1024;
 /** A job that is submitted again does not inherit these. */
 const ONCE = wordsOf('begin dependency hold parsable quiet wait');
+/** What DRVS sets in a job or step. Other names with Slurm's prefix are the user's. */
+const OF_JOB = new Set([
+  'CUDA_VISIBLE_DEVICES',
+  'SLURMD_NODENAME',
+  ...wordsOf(`ARRAY_JOB_ID ARRAY_TASK_COUNT ARRAY_TASK_ID ARRAY_TASK_MAX ARRAY_TASK_MIN ARRAY_TASK_STEP CLUSTER_NAME CPUS_ON_NODE
+    CPUS_PER_GPU CPUS_PER_TASK DISTRIBUTION GPUS GPUS_ON_NODE GPUS_PER_NODE GPUS_PER_TASK GTIDS JOBID JOB_ACCOUNT JOB_CPUS_PER_NODE
+    JOB_DEPENDENCY JOB_END_TIME JOB_GID JOB_GPUS JOB_ID JOB_NAME JOB_NODELIST JOB_NUM_NODES JOB_PARTITION JOB_QOS JOB_START_TIME
+    JOB_UID JOB_USER LAUNCH_NODE_IPADDR LOCALID MEM_PER_CPU MEM_PER_GPU MEM_PER_NODE NNODES NODEID NODELIST NPROCS NTASKS
+    NTASKS_PER_GPU NTASKS_PER_NODE PROCID RESTART_COUNT SRUN_COMM_HOST STEPID STEP_GPUS STEP_ID STEP_NODELIST STEP_NUM_NODES
+    STEP_NUM_TASKS STEP_TASKS_PER_NODE SUBMIT_DIR SUBMIT_HOST TASKS_PER_NODE TASK_PID`).map(
+    (name) => `SLURM_${name}`,
+  ),
+]);
 const FAILED = 'Batch job submission failed: ';
 
 export const sbatch: SlurmCommand = async (deps, invocation) => {
@@ -188,7 +201,7 @@ function merged(directives: string[], env: Invocation['env'], given: Options): O
 function ownVariablesOf(env: Invocation['env']): Record<string, string> {
   const share = unchangedShareVariables(env);
   const isOfJob = (name: string): boolean =>
-    'DRVS_JOB_KEY' in env && /^(SLURMD?_|DRVS_JOB_|CUDA_VISIBLE_DEVICES$)/.test(name);
+    'DRVS_JOB_KEY' in env && (OF_JOB.has(name) || name.startsWith('DRVS_JOB_'));
   // A task that an earlier release started has the size of its slice there.
   if (
     /^-XX:ActiveProcessorCount=(\d+) -XX:MaxRAM=(\d+)$/

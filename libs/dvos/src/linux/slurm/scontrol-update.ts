@@ -42,7 +42,7 @@ export function updateJobs(
 ): Promise<void> {
   const selected = all.filter(({ job }) => !hasEnded(job));
   const names = [...settings.keys()].filter((name) => !SIZE_SETTINGS.includes(name));
-  // A job's name can be part of the path of its output, and its other settings decide what it finds and overwrites.
+  // A job's name and its other settings decide when it runs, and so what it finds and overwrites.
   if (
     [...settings.keys()].some((name) => name !== 'timelimit') &&
     selected.some(({ job }) => isOfOtherSiteAccount(deps, actor, job))
@@ -62,6 +62,7 @@ export function updateJobs(
   const fields: Partial<Job> = Object.assign({}, ...changes.filter((change) => typeof change === 'object'));
   requireRoomToChange(deps.jobs.table, selected, fields);
   return changeJobs(deps, selected, (job) => {
+    if (fields.name !== undefined) job.submittedName ??= job.name;
     Object.assign(job, structuredClone(fields));
     for (const change of changes) if (typeof change === 'function') change(job);
     for (const name of decisions) noteDecision(deps, actor, job, name);

@@ -31,6 +31,7 @@ import {
   STREAM_OPTIONS,
   textOf,
 } from './job-options.js';
+import { readPrograms } from './multi-prog.js';
 import { OptionReader, type Options, parsed } from './options.js';
 import { askAboutStep } from './step-follow.js';
 import { launchStep } from './step-launch.js';
@@ -39,9 +40,9 @@ import { stepRequestOf } from './step-request.js';
 const SRUN = new OptionReader(
   'srun [OPTION...] COMMAND [ARGUMENT...]',
   `label|l unbuffered|u pty mpi= kill-on-bad-exit|K? wait|W= overlap overcommit|O exact relative|r= jobid= cpu-bind|cpu_bind= preserve-env|E
-   disable-status|X quit-on-interrupt external-launcher ${STREAM_OPTIONS} ${JOB_OPTIONS}`,
+   disable-status|X quit-on-interrupt external-launcher multi-prog ${STREAM_OPTIONS} ${JOB_OPTIONS}`,
   {
-    refused: `${REFUSED_JOB_OPTIONS} multi-prog bcast? immediate|I? prolog= epilog= task-prolog= task-epilog= het-group= test-only`,
+    refused: `${REFUSED_JOB_OPTIONS} bcast? immediate|I? prolog= epilog= task-prolog= task-epilog= het-group= test-only`,
     endsAtOperand: true,
     exitCode: 255,
   },
@@ -63,11 +64,20 @@ export const srun: SlurmCommand = async (deps, invocation) => {
     id === undefined ? override(optionsOfVariables(SRUN, invocation.env, 'srunOutsideJob'), own) : own;
   if (options.get('mpi') === 'list')
     return { lines: ['MPI plugin types are...', '\tnone', '\tpmi2', '\tpmix'] };
-  if (command.length === 0) throw new JobError('No command given to execute.', { prefix: 'NAME: fatal: ' });
+  if (command.length === 0)
+    throw new JobError('No command given to execute.', { prefix: 'NAME: fatal: ', exitCode: 1 });
   requireUnicode(invocation.args);
   const isMpi = servesMpi(options, invocation);
   const hosts = await useHostFile(options, invocation);
   if (hosts && !options.has('ntasks')) options.set('ntasks', String(hosts.length));
+  const programs = options.has('multi-prog') ? await readPrograms(invocation, command) : undefined;
+  if (
+    programs?.count &&
+    !options.has('ntasks') &&
+    !options.has('ntasks-per-node') &&
+    !invocation.env.SLURM_NTASKS
+  )
+    options.set('ntasks', String(programs.count));
   const { job, env } =
     id === undefined
       ? await allocate(deps, options, invocation, basename(command[0]!))
@@ -85,7 +95,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
           .replace(/\p{Cc}/gu, '?'),
       hosts,
     );
-    const actions = launchStep(deps, job, step, options, inJob, command, isMpi);
+    const actions = launchStep(deps, job, step, options, inJob, programs ?? command, isMpi);
     await storeStep(deps, job, step, invocation);
     return [...enter(env, invocation), ...actions];
   } catch (error) {

@@ -17,6 +17,7 @@ import { cpusOfStep, MPI_LAUNCHER, memoryLimitOfStep } from '../jobs/running/ste
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
 import { propagatedLimits } from './limits.js';
+import type { Programs } from './multi-prog.js';
 import { type Options, oneOf, parseCount, parsed } from './options.js';
 import { askAboutStep } from './step-follow.js';
 
@@ -34,7 +35,7 @@ export function launchStep(
   step: Step,
   options: Options,
   invocation: GuestInvocation,
-  command: readonly string[],
+  command: string[] | Programs,
   servesMpi: boolean,
 ): Actions {
   const submission = deps.jobs.table.submissionOf(job);
@@ -63,6 +64,18 @@ export function launchStep(
       there.map(({ rank }) => rank).join(),
     ]),
   );
+  const folder = resolve(invocation.cwd, options.get('chdir') ?? '.');
+  const run = (words: string[]): Actions => ['cd', folder, 'umask', `${invocation.umask}`, 'exec', ...words];
+  const [ownRuns, commonRun] = Array.isArray(command)
+    ? [[], run(command)]
+    : [command.commandsOf(ranks.length).map(run), []];
+  // The id of a task, in place of a file name, shows only that task's stream.
+  const shownRanks = [options.get('output'), options.get('error') ?? options.get('output')].map((text) =>
+    ranks.find(({ rank }) => `${rank}` === text),
+  );
+  const outputs = new Map(options);
+  for (const [position, name] of ['output', 'error'].entries())
+    if (shownRanks[position]) outputs.set(name, 'all');
   const children = ranks.map((rank): Child => {
     const expand = (pattern: string): string => expandPattern(pattern, job, submission, rank);
     const isShown = !isTerminal || rank.rank === 0;
@@ -72,28 +85,24 @@ export function launchStep(
         ? ''
         : null;
     return {
-      before: outputsOf(expand, options, invocation.cwd, mode[0] + keeps),
+      before: outputsOf(expand, outputs, invocation.cwd, mode[0] + keeps),
       label: isTerminal ? null : label,
       own: [
         ...(isShown
           ? inputOf(expand, rank, options.get('input'))
           : ['open', '0', 'r', '/dev/null', 'open', '1', 'a', '/dev/null', 'merge']),
+        ...shownRanks.flatMap((shown, position) =>
+          shown && shown !== rank ? ['open', `${position + 1}`, 'a', '/dev/null'] : [],
+        ),
         ...setAll(shareOf(job, step, rank, defaults)),
         ...setAll(rankEnvironment(job, step, rank, submission.request.gpusPerRank)),
         ...setAll(memoryLimitOf(job, step, rank)),
         ...setAll({ SLURM_GTIDS: idsByPart.get(rank.part) }),
         ...(isRemote(rank) ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
+        ...(ownRuns[rank.rank] ?? []),
       ],
     };
   });
-  const run = [
-    'cd',
-    resolve(invocation.cwd, options.get('chdir') ?? '.'),
-    'umask',
-    `${invocation.umask}`,
-    'exec',
-    ...command,
-  ];
   const following = askAboutStep('srun', job.id, step.token, 0);
   const killsOnFailure =
     (options.get('kill-on-bad-exit') ?? invocation.env.SLURM_KILL_BAD_EXIT ?? '0') !== '0';
@@ -109,7 +118,7 @@ export function launchStep(
     ...(killsOnFailure ? ['kill-on-failure'] : []),
     ...(waitSeconds ? ['wait', `${waitSeconds}`] : []),
     ...(isTerminal && isRemote(ranks[0]!) ? ['raw'] : []),
-    ...forkAll(children, following, run),
+    ...forkAll(children, following, commonRun),
   ];
 }
 

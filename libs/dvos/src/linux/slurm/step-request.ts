@@ -7,7 +7,7 @@ import { applyTresPerTask, gpusOf, parseMiB, parseNodeCount } from './job-reques
 import { type Options, parseCount, parsed, parsePositive } from './options.js';
 
 /** As in native/ranks.c. */
-const MAX_RANKS = 1_024;
+export const MAX_RANKS = 1_024;
 
 /** What `srun` asks of its job. The job's variables are its defaults. @throws JobError */
 export function stepRequestOf(

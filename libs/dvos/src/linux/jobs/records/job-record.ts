@@ -209,6 +209,8 @@ export const Job = z
     splitFrom: z.int().optional(),
     state: JobState,
     name: z.string(),
+    /** Set once it has been renamed. As in Slurm, SLURM_JOB_NAME and `%x` keep this name. */
+    submittedName: z.string().optional(),
     comment: z.string().optional(),
     limitSeconds: z.int().optional(),
     nice: z.int().optional(),

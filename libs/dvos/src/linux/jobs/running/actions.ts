@@ -46,7 +46,7 @@ export function createFile(path: string, contents: Buffer): Actions {
 export interface Child {
   /** Carried out by the parent. */
   readonly before?: Actions;
-  /** Begins each line of its output. Null: it keeps the parent's streams. */
+  /** Begins each line of its output. Null: it keeps the parent's streams, except that `srun` relays output to a pipe. */
   readonly label: string | null;
   readonly own: Actions;
 }

@@ -45,7 +45,7 @@ export function jobEnvironment(
   return definedOf({
     SLURM_JOB_ID: job.id,
     SLURM_JOBID: job.id,
-    SLURM_JOB_NAME: job.name,
+    SLURM_JOB_NAME: job.submittedName ?? job.name,
     SLURM_JOB_USER: owner?.name ?? TASK_USER,
     SLURM_JOB_UID: owner?.uid ?? TASK_UID,
     SLURM_JOB_GID: owner?.gid ?? TASK_UID,
@@ -119,7 +119,7 @@ export function expandPattern(
     s: place?.step ?? 'batch',
     t: place?.rank ?? 0,
     u: owner?.name ?? TASK_USER,
-    x: job.name,
+    x: job.submittedName ?? job.name,
   };
   return pattern.replace(/%(\d*)(.)/g, (whole, width: string, letter: string) => {
     const value = values[letter] ?? whole;
