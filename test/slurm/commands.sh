@@ -152,7 +152,7 @@ for tasks in 1 2; do
   show "srun -Q -n $tasks sh -c 'seq 99999 && seq 99999 >&2 && touch ended.$tasks' 2>&1 | head -n 1; ls ended.$tasks"
 done
 show 'srun -Q -n 2 -l -o 1 sh -c "echo out; echo error >&2" 2>&1 | sort'
-for command in 'sbatch missing.sh' 'sbatch --nonsense' 'srun --mem 1T true' 'srun -Q false' 'salloc -Q missing' 'squeue -j 9999'; do
+for command in 'sbatch missing.sh' 'sbatch --nonsense' 'srun --mem 1T true' 'srun -Q -o /none/x true' 'srun -Q false' 'salloc -Q missing' 'squeue -j 9999'; do
   show "SLURM_EXIT_ERROR=42 $command"
 done
 show 'printf "#!/bin/sh\nexit 5\n" | sbatch --wait -Q'

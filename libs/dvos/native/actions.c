@@ -12,6 +12,8 @@
 static char **next;
 /* Messages keep their way after `open` has redirected standard error for ranks. */
 static int message_fd = STDERR;
+/* If srun cannot open an output file, its ranks fail in its place, so that it reports the step's end and frees the CPUs. */
+static bool is_rank, lacks_output;
 
 static char *take(void) {
   if (!*next) fail(EXIT_OWN_FAILURE, "an action lacks an argument");
@@ -67,6 +69,12 @@ static void redirect(void) {
   if (*mode == 'k') set_aside(path, mode + 1);
   if (*mode == 't' && mode[1] && is_older(path, atoll(mode + 1))) set_aside(path, strchrnul(mode, '.'));
   int fd = open(path, *mode == 'r' ? O_RDONLY : O_WRONLY | O_CREAT | O_APPEND | (*mode == 't' ? O_TRUNC : 0), 0666);
+  if (fd < 0 && !is_rank && strcmp(program_invocation_short_name, "srun") == 0) {
+    if (!lacks_output) actions_say("srun: error: cannot open %s: %m\n", path);
+    lacks_output = true;
+    ranks_kill_on_failure();
+    return;
+  }
   if (fd < 0) fail(error_code(), "error: cannot open %s: %m", path);
   dup2(fd, stream);
   close(fd);
@@ -98,6 +106,8 @@ static void fork_rank(void) {
   int count = atoi(take()), distance = atoi(take());
   if (count_of(next) < (uint32_t)(count + distance)) fail(EXIT_OWN_FAILURE, "an action lacks an argument");
   if (!ranks_fork(strcmp(label, "-") == 0 ? NULL : label)) return skip(count);
+  if (lacks_output) _exit(error_code());
+  is_rank = true;
   next = memmove(next + distance, next, count * sizeof *next);
 }
 

@@ -129,6 +129,14 @@ export function stepTests() {
     expect(await completed(id)).toBe('ask\n1 2 3\nlate\nlate late\n');
   });
 
+  test('a step whose output cannot be opened fails, and leaves its CPUs at once', async () => {
+    const id = await submit(
+      '-n 1',
+      'srun -o /none/x touch ran 2>&1 | head -1; sacct -nP -o State -j $SLURM_JOB_ID | tail -1; [ ! -e ran ]',
+    );
+    expect(await completed(id)).toBe('srun: error: cannot open /none/x: No such file or directory\nFAILED\n');
+  });
+
   test('a step of one task takes only the input that it reads', async () => {
     const id = await submit('-n 1', 'seq 3 | while read -r line; do srun echo $line; done');
     expect(await completed(id)).toBe('1\n2\n3\n');
