@@ -5,7 +5,6 @@ import { endingOfSignal, failedBy } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { leastLoaded, type NodeLoad } from '../../supervisor/primary/placement.js';
-import { UNCOMPARED_NOTICE } from '../../supervisor/primary/repeated-output.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { lossOf, type OutputMark } from '../../supervisor/state/task-record.js';
 import { Attempt, type AttemptDeps, notePinned } from './attempt.js';
@@ -263,9 +262,8 @@ export class Checkpoints {
             throw failure;
           },
         });
-        if (!isCompared) {
-          if (last.output) task.supersedeOutput(last.output);
-          else if (last.outputBase === undefined) task.notice(UNCOMPARED_NOTICE);
+        if (!isCompared && last.output) {
+          task.supersedeOutput(last.output);
           await deps.table.save(task);
         }
         await restoration.release({

@@ -158,6 +158,16 @@ test('a checkpoint of release 0.5.0 gives the output of one run, also after a ho
   expect((await logged())[0]).toBe('0\n1\n2\n33\n');
 });
 
+test('a checkpoint that release 0.5.0 has begun to resume gives the output of one run', async () => {
+  task.record.checkpoints.last = {};
+  task.renewSession();
+  task = new Task(task.record, task.log, handlersOf);
+  task.renewSession();
+  connect(4);
+  print('2\n33\n');
+  expect((await logged())[0]).toBe('0\n1\n2\n33\n');
+});
+
 test('a handover during the repeat supersedes the text that has not been repeated yet', async () => {
   await resume(4);
   print('2\n');

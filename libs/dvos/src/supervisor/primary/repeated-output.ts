@@ -100,10 +100,6 @@ export class RepeatedOutput {
   }
 }
 
-/** For a checkpoint that release 0.5.0 had already begun to resume, which left nothing to derive a mark from. */
-export const UNCOMPARED_NOTICE =
-  'the task has resumed from a checkpoint, and the output that follows may repeat what its lost run printed';
-
 export const SUPERSEDED_NOTICE =
   'the task repeats the work of a lost run, whose standard output for that work is now part of standard error in `drvs logs`';
 

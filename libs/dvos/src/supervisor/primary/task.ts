@@ -164,7 +164,8 @@ export class Task {
       this.pace();
     };
     const last = record.checkpoints?.last;
-    if (last && !last.output) last.outputBase ??= record.outputBase;
+    // Release 0.5.0 forgot the base when it began a resume. A first run's output starts at 0.
+    if (last && !last.output) last.outputBase ??= record.outputBase ?? 0;
     // The comparison does not pass to the next primary. After a crash, the task resumes again (adoption.ts).
     if (live?.unrepeated && record.checkpoints?.isRepeating) {
       this.#setRepeat(undefined);
