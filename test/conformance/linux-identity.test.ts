@@ -114,6 +114,16 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
     });
 
+    test('keeps the CPU time that static programs and BusyBox read from /proc', async () => {
+      const commands = [
+        ...['cc -static', 'musl-gcc -static', 'musl-gcc -DAS_BUSYBOX'].map(
+          (compiler) => `${compiler} -DRELATIVE ../../proc-time.c; ./a.out /proc stat`,
+        ),
+        'busybox sh ../../proc-time.sh',
+      ];
+      expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
+    });
+
     const hostPidOf = (command) => execFileSync('pgrep', ['-nfx', command], { encoding: 'utf8' }).trim();
 
     test('finishes the transfers of a task whose library has no entries, as that of release 0.5.0', async () => {
@@ -193,17 +203,11 @@ describeAsRoot('the identity of a linux task', () => {
       await expectStays(script(''), /read that from \/proc \(DRVS_ALLOW_CPU_TIME_RESET=1 in/, /^same\n$/);
       const task = await startWaiting(script('DRVS_ALLOW_CPU_TIME_RESET=1'));
       await move(task.pid);
-      expect(await finish(task)).toBe('reset\n');
+      expect(await finish(task)).toBe('same\n');
     });
 
-    test.each([
-      ['a program in C', 'cc -static -DFROM_PARTS ../proc-time.c; ./a.out stat'],
-      [
-        'BusyBox’s top',
-        'busybox top -bd1 >top & until [ -s top ]; do sleep 0.1; done; : >ready; until [ -e go ]; do sleep 0.1; done; kill $!; echo same',
-      ],
-    ])('keeps a static program that builds that path from parts in place: %s', async (_, script) => {
-      const task = await startWaiting(script);
+    test('keeps a static program that builds that path from parts in place', async () => {
+      const task = await startWaiting('cc -static -DFROM_PARTS ../proc-time.c; ./a.out stat');
       await expect(move(task.pid)).rejects.toThrow('can read that from /proc');
       expect(await finish(task)).toBe('same\n');
     });
@@ -299,6 +303,14 @@ libc.fts_open((ctypes.c_char_p * 2)(b"/tmp"), 0x50, None); ready(); until(lambda
         busybox find /tmp/tree -xdev -type f -print -exec sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' ';'`,
         /busybox has \/tmp\/tree open/,
         /^\/tmp\/tree\/file\n$/,
+      ));
+
+    test('keeps BusyBox in place while it copies a file', () =>
+      expectStays(
+        `head -c 999999 /dev/zero >/tmp/source; mkfifo /tmp/target
+        busybox cp /tmp/source /tmp/target & { head -c 1 >ready; until [ -e go ]; do sleep 0.1; done; cat >/dev/null; } </tmp/target; echo done`,
+        /busybox is copying files/,
+        /^done\n$/,
       ));
 
     test('recognizes a static program’s open folder after a restore', async () => {

@@ -26,8 +26,6 @@ enum { MAX_PATH_BYTES = 64 };
 enum { PUSH_CONSTANT = 0x6a, CALL = 0xe8 };
 /* The ways in which a patched process can still read the kernel's own counters. */
 enum { CODE_GAP = 1, PROC_GAP = 2, WAIT4_GAP = 4 };
-/* Its paths are those of all its applets. */
-enum { IS_BUSYBOX = 8 };
 /* In place of a lead's length. */
 enum { UNPATCHABLE = -1 };
 /* A jump reaches 2 GiB. */
@@ -37,9 +35,17 @@ static const int64_t REACH = INT32_MAX - 2 * PAGE_BYTES;
 static const uint8_t GO_LEAD[] = {0x49, 0x89, 0xf2, 0x48, 0x89, 0xfa, 0x48, 0x89, 0xce, 0x48, 0x89, 0xdf};
 /* The C library's `syscall` shifts its arguments: rdi to rax, r8 to r10, and r9 to r8. */
 static const uint8_t SHUFFLE[][3] = {{0x48, 0x89, 0xf8}, {0x4d, 0x89, 0xc2}, {0x4d, 0x89, 0xc8}};
+/* glibc 2.41 takes the number of a cancellable call from the stack while there is one thread, as Go did for any call before 1.18. An offset follows. */
+static const uint8_t STACK_LEAD[] = {0x48, 0x8b, 0x44, 0x24};
+/* musl's fopen may have the number in a register. It adds O_LARGEFILE to esi. */
+static const uint8_t FOPEN_LEAD[] = {0x81, 0xce, 0x00, 0x80, 0x00, 0x00};
+/* The end of musl's and glibc's function for calls that another thread may cancel. A cancellation misses a thread that is in a stub. */
+static const uint8_t CANCELLABLE_LEAD[] = {0x4c, 0x89, 0x5c, 0x24, 0x08};
 
 /* The process that is being patched, and its latest patch. */
 static AddressSpace space;
+/* BusyBox starts no thread, so all its calls can be patched. */
+static bool is_busybox;
 static int memory;
 static uint64_t entry;
 static struct {
@@ -60,11 +66,17 @@ static size_t movable_length(const uint8_t *code) {
   return at + (mode == 1 ? 1 : mode == 2 || (mode == 0 && base == 5) ? 4 : 0) + constant;
 }
 
-static bool loads_clock_call(const uint8_t *code) {
+/* The constant that the instruction loads into eax; otherwise -1. */
+static uint32_t loaded_number(const uint8_t *code) {
   uint32_t number;
   memcpy(&number, code + 1, sizeof number);
-  /* With this prefix, the same bytes load r8. */
-  if (code[0] != MOVE_TO_EAX || code[-1] == 0x41 || code[-1] == 0x49) return false;
+  /* After a prefix the same bytes load r8, and in a store of a constant the first one is an offset. */
+  bool is_offset = (code[-2] == MOVE_CONSTANT && (code[-1] & 0xf8) == 0x40) || (code[-3] == MOVE_CONSTANT && code[-2] == 0x44);
+  return code[0] != MOVE_TO_EAX || code[-1] == 0x41 || code[-1] == 0x49 || is_offset ? UINT32_MAX : number;
+}
+
+static bool loads_clock_call(const uint8_t *code) {
+  uint32_t number = loaded_number(code);
   /* The library patches the code that the program maps later (../identity/late-code.c). */
   return is_clock_number(number) || (number == SYS_mmap && memcmp(code + JUMP_BYTES, "\x0f\x05", SYSCALL_BYTES) == 0);
 }
@@ -81,8 +93,13 @@ static int follow_to_call(const uint8_t *next, const uint8_t *call, int length) 
 /* How many bytes before the `syscall` at `call` move to a stub; 0 if it is left alone. */
 static int lead_length(const uint8_t *call, bool is_c_wrapped) {
   if (memcmp(call - sizeof GO_LEAD, GO_LEAD, sizeof GO_LEAD) == 0) return sizeof GO_LEAD;
+  if (memcmp(call - JUMP_BYTES, STACK_LEAD, sizeof STACK_LEAD) == 0) return JUMP_BYTES;
   if (is_c_wrapped) return 0;
+  if (is_busybox && memcmp(call - JUMP_BYTES, CANCELLABLE_LEAD, JUMP_BYTES) == 0) return JUMP_BYTES;
   for (int bytes = JUMP_BYTES; bytes < MAX_LEAD_BYTES; bytes++) {
+    /* These numbers are common constants, so only one that leads straight to the call counts. */
+    if (is_file_number(loaded_number(call - bytes)) && follow_to_call(call - bytes + JUMP_BYTES, call, bytes) > 0) return bytes;
+    if (memcmp(call - bytes, FOPEN_LEAD, sizeof FOPEN_LEAD) == 0 && follow_to_call(call - bytes + sizeof FOPEN_LEAD, call, bytes) > 0) return bytes;
     if (!loads_clock_call(call - bytes)) continue;
     /* The load itself is replaced, since a loop that repeats the call cannot lead past it. */
     int length = follow_to_call(call - bytes + JUMP_BYTES, call, bytes);
@@ -178,8 +195,7 @@ static size_t process_part_length(const uint8_t *text) {
  * Looks for the path of a process's `stat` or `schedstat`, as in /proc/%d/stat, and for a path that the program completes later, as
  * /proc/ or /proc/%d/%s. Go's and Rust's strings have no end mark. The text has one.
  */
-static unsigned path_gaps(const uint8_t *text, size_t bytes) {
-  unsigned gaps = memmem(text, bytes, "BusyBox v", strlen("BusyBox v")) ? IS_BUSYBOX : 0;
+static bool has_stat_path(const uint8_t *text, size_t bytes) {
   for (const uint8_t *found = text; (found = memmem(found, text + bytes - found, "/proc/", strlen("/proc/"))); found++) {
     const uint8_t *start = found + strlen("/proc/"), *rest = start;
     for (size_t length; (length = process_part_length(rest) ?: *rest == '/');) rest += length;
@@ -187,9 +203,9 @@ static unsigned path_gaps(const uint8_t *text, size_t bytes) {
     if (bytes == CHUNK_BYTES && found + MAX_PATH_BYTES > text + bytes) break;
     bool is_stat = begins_with(rest, "schedstat") || (begins_with(rest, "stat") && !begins_with(rest, "statm") && !begins_with(rest, "status"));
     /* musl's loader has /proc/ alone, to compare with. */
-    if (rest > start ? !*rest || is_stat : !*rest && memmem(text, bytes, "/stat", sizeof "/stat")) gaps |= PROC_GAP;
+    if (rest > start ? !*rest || is_stat : !*rest && memmem(text, bytes, "/stat", sizeof "/stat")) return true;
   }
-  return gaps;
+  return false;
 }
 
 /* Patches the region's calls, or with `is_trial` only looks at them. Returns the gaps that the patches leave. */
@@ -203,7 +219,8 @@ static unsigned patch_region(Region region, bool is_c_wrapped, bool is_trial) {
     ssize_t bytes = pread(memory, code, region.end - start < CHUNK_BYTES ? region.end - start : CHUNK_BYTES, start);
     if (bytes <= (ssize_t)seen) break;
     code[bytes] = 0;
-    if (is_trial) gaps |= path_gaps(code, bytes);
+    is_busybox = is_busybox || memmem(code, bytes, "BusyBox v", strlen("BusyBox v"));
+    if (is_trial && has_stat_path(code, bytes)) gaps |= PROC_GAP;
     if (region.kind == CONSTANTS) continue;
     if (is_trial && !is_c_wrapped && has_cancellable_wait4(code, bytes)) gaps |= WAIT4_GAP;
     for (const uint8_t *call = code + seen; (call = memmem(call, code + bytes - call, "\x0f\x05", SYSCALL_BYTES)); call++) {
@@ -235,11 +252,11 @@ static unsigned patch_process(pid_t process, bool is_trial) {
     snprintf(path, sizeof path, "/proc/%d/mem", process);
     memory = open(path, O_RDWR | O_CLOEXEC);
     space = read_address_space(process);
-    entry = 0;
+    entry = 0, is_busybox = false;
     bool is_c_wrapped = find_region(&before, LIBRARY_DATA);
     for (const Region *region = before.regions; region < before.regions + before.count; region++) {
       bool is_code = region->kind == VDSO_CODE || region->kind == PROGRAM_CODE || region->kind == CHANGING_CODE;
-      if (is_code || (is_trial && region->kind == CONSTANTS)) gaps |= patch_region(*region, is_c_wrapped, is_trial);
+      if (is_code || region->kind == CONSTANTS) gaps |= patch_region(*region, is_c_wrapped, is_trial);
     }
     free(space.regions);
     close(memory);
@@ -260,7 +277,8 @@ void patch_clock_calls(pid_t process) { patch_process(process, false); }
 const char *clock_patch_gap(pid_t process) {
   unsigned gaps = patch_process(process, true);
   if (gaps & CODE_GAP) return "code";
+  if (is_busybox) return NULL;
   if (gaps & WAIT4_GAP && has_children(process)) return "wait4";
-  return gaps & IS_BUSYBOX ? "busybox" : gaps & PROC_GAP ? "proc" : NULL;
+  return gaps & PROC_GAP ? "proc" : NULL;
 }
 #endif

@@ -60,7 +60,7 @@ bool map_stub_page(pid_t thread, uint64_t address);
 /* Makes a restored process that bypasses the wrappers read its CPU time through the library. All its threads are stopped. */
 void patch_clock_calls(pid_t process);
 /*
- * How the process could see its CPU time go back in spite of `patch_clock_calls`: "code", "proc", "wait4" or, by its applet, "busybox" (identity-risks.ts).
+ * How the process could see its CPU time go back in spite of `patch_clock_calls`: "code", "proc" or "wait4" (identity-risks.ts).
  * NULL if it finds no such way. It changes nothing.
  */
 const char *clock_patch_gap(pid_t process);

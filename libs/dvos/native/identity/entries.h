@@ -13,7 +13,7 @@
 #include <sys/syscall.h>
 
 #define ENTRIES_MAGIC "DRVS entries 1"
-/* Makes the call whose number is in rax, and corrects the CPU times in its result. It patches the code that mmap maps. */
+/* Makes the call whose number is in rax, and corrects the CPU times in its result or in /proc. It patches the code that mmap maps. */
 #define CLOCK_ENTRY 16
 /* Finishes the call whose number is in r11, and which has transferred rax bytes. */
 #define TRANSFER_ENTRY 24
@@ -22,6 +22,11 @@ enum { MOVE_TO_EAX = 0xb8, SYSCALL_INSTRUCTION = 0x050f };
 
 static inline bool is_clock_number(uint32_t number) {
   return number == SYS_clock_gettime || number == SYS_getrusage || number == SYS_times || number == SYS_wait4;
+}
+
+/* These open a file in /proc, or read it again from its beginning. */
+static inline bool is_file_number(uint32_t number) {
+  return number == SYS_open || number == SYS_openat || number == SYS_lseek || number == SYS_pread64;
 }
 
 /* The instructions with which a stub goes to an entry. */

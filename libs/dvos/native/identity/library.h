@@ -129,5 +129,7 @@ long finish_transfer(long done, const long arguments[6], long number);
 /* proc-stat.c */
 /* Whether the row's pid now belongs to a later process or thread. */
 bool is_reused(const Row *row);
+/* For CLOCK_ENTRY of entries.h. Only for x86-64. */
+long call_with_stat_files(int number, const long arguments[6]);
 
 #pragma GCC visibility pop

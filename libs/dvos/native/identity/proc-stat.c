@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <linux/memfd.h>
 #include <stdio.h>
+#include <sys/mman.h>
 
 #define COPY_PREFIX "/memfd:"
 
@@ -90,7 +91,8 @@ static char *append_corrected_schedule(char *end, const char *text, const Row *r
 }
 
 typedef struct {
-  char link[MAX_PATH_BYTES];
+  char own[MAX_PATH_BYTES], link[MAX_PATH_BYTES];
+  char text[MAX_STAT_BYTES], corrected[MAX_STAT_BYTES + (TICK_KINDS + 1) * MAX_NUMBER_BYTES];
   const char *path;
   int id;
   bool is_copy, is_thread, is_schedule;
@@ -98,9 +100,8 @@ typedef struct {
 
 /* Whether the descriptor is /proc/PID/stat, /proc/PID/task/TID/stat, the schedstat beside one, or a copy of these. */
 static bool identify(int fd, StatFile *file) {
-  char own[MAX_PATH_BYTES];
-  append_number(append(own, "/proc/thread-self/fd/"), fd);
-  long length = KERNEL(readlinkat, AT_FDCWD, (long)own, (long)file->link, sizeof file->link - 1);
+  append_number(append(file->own, "/proc/thread-self/fd/"), fd);
+  long length = KERNEL(readlinkat, AT_FDCWD, (long)file->own, (long)file->link, sizeof file->link - 1);
   file->link[length < 0 ? 0 : length] = 0;
   file->path = after(file->link, COPY_PREFIX) ?: file->link;
   file->is_copy = file->path != file->link;
@@ -111,7 +112,6 @@ static bool identify(int fd, StatFile *file) {
   file->is_thread = tid || file->is_schedule;
   bool is_stat = end && (*end == 0 || *end == ' ');
   if (is_stat) file->link[end - file->link] = 0;
-  track(fd, is_stat);
   return is_stat;
 }
 
@@ -124,24 +124,30 @@ static void replace(int fd, const char *path, const char *text, long length) {
 
 typedef enum { OTHER_FILE, CURRENT, PROCESS_ENDED } Renewal;
 
-/* Not inlined, so that its buffers take no stack in calls about other files. */
-__attribute__((noinline)) static Renewal renew(int fd) {
-  StatFile file;
-  if (!identify(fd, &file)) return OTHER_FILE;
-  char text[MAX_STAT_BYTES], corrected[MAX_STAT_BYTES + (TICK_KINDS + 1) * MAX_NUMBER_BYTES], *end;
+static Renewal renew_with(int fd, StatFile *file) {
+  if (!identify(fd, file)) return OTHER_FILE;
   const Row *row;
+  char *end;
   long length;
   uint32_t before;
   do {
     before = generation();
-    length = read_stat(file.path, text);
-    row = length > 0 ? find_row(&table, file.id, file.is_thread) : NULL;
-    if (row && (file.is_schedule ? is_reused(row) : !describes(text, row))) row = NULL;
-    end = (file.is_schedule ? append_corrected_schedule : append_corrected)(corrected, text, row);
+    length = read_stat(file->path, file->text);
+    row = length > 0 ? find_row(&table, file->id, file->is_thread) : NULL;
+    if (row && (file->is_schedule ? is_reused(row) : !describes(file->text, row))) row = NULL;
+    end = (file->is_schedule ? append_corrected_schedule : append_corrected)(file->corrected, file->text, row);
   } while (before != generation());
   bool has_ended = length == -ENOENT || length == -ESRCH;
-  if (row || (file.is_copy && (length > 0 || has_ended))) replace(fd, file.path, corrected, end - corrected);
+  if (row || (file->is_copy && (length > 0 || has_ended))) replace(fd, file->path, file->corrected, end - file->corrected);
   return has_ended ? PROCESS_ENDED : CURRENT;
+}
+
+/* Not inlined, so that its buffers take no stack in calls about other files. */
+__attribute__((noinline)) static Renewal renew(int fd) {
+  StatFile file;
+  Renewal renewal = renew_with(fd, &file);
+  track(fd, renewal != OTHER_FILE);
+  return renewal;
 }
 
 static bool is_named_stat(const char *path) {
@@ -231,3 +237,23 @@ static ssize_t read_at(int fd, void *buffer, size_t bytes, off_t offset, ssize_t
 
 WRAPPER(ssize_t, pread, int fd, void *buffer, size_t bytes, off_t offset) { return read_at(fd, buffer, bytes, offset, NEXT(pread)); }
 WRAPPER(ssize_t, pread64, int fd, void *buffer, size_t bytes, off_t offset) { return read_at(fd, buffer, bytes, offset, NEXT(pread64)); }
+
+#ifdef __x86_64__
+/* The entries of entries.h have too little stack for the buffers, and no writable data. */
+static void renew_in_entry(int fd) {
+  long file = KERNEL(mmap, 0, sizeof(StatFile), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
+  if (file < 0) return;
+  renew_with(fd, (StatFile *)file);
+  KERNEL(munmap, file, sizeof(StatFile));
+}
+
+long call_with_stat_files(int number, const long arguments[6]) {
+  bool is_open = number == SYS_open || number == SYS_openat;
+  bool is_from_start = number == SYS_lseek ? arguments[1] == 0 && (int)arguments[2] == SEEK_SET : !is_open && arguments[3] == 0;
+  /* Only a file in memory has seals. A process with the kernel's own file open is not moved. */
+  if (is_from_start && KERNEL(fcntl, arguments[0], F_GET_SEALS) >= 0) renew_in_entry(arguments[0]);
+  long result = call_kernel(number, arguments);
+  if (is_open && result >= 0 && is_named_stat((const char *)arguments[number == SYS_openat])) renew_in_entry(result);
+  return result;
+}
+#endif

@@ -6,6 +6,9 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -23,6 +26,12 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
+// As the libraries for metrics do, it joins the path at run time.
+func userTicks() int {
+	stat := must(os.ReadFile(filepath.Join("/", "proc", strconv.Itoa(os.Getpid()), "stat")))
+	return must(strconv.Atoi(strings.Fields(string(stat))[13]))
+}
+
 func main() {
 	listener := must(net.Listen("tcp", "localhost:0"))
 	ends := make([]int, 2)
@@ -31,7 +40,7 @@ func main() {
 		must(syscall.Write(ends[1], make([]byte, 1<<20)))
 		syscall.Close(ends[1])
 	}()
-	for cpuTime() < 200*time.Millisecond {
+	for userTicks() < 20 {
 	}
 	must(0, os.WriteFile("ready", nil, 0o600))
 	for before, isOver := cpuTime(), false; !isOver; time.Sleep(time.Millisecond) {
@@ -41,6 +50,9 @@ func main() {
 			panic(now - before)
 		}
 		before, isOver = now, err == nil
+	}
+	if ticks := userTicks(); ticks < 20 {
+		panic(ticks)
 	}
 	must(net.Dial("tcp", listener.Addr().String()))
 	must(listener.Accept())

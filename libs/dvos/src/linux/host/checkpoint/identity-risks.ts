@@ -2,7 +2,6 @@
  * A restore gives a task new device numbers, start times and CPU clocks. The identity library hides that from the processes that use it.
  * This module finds the others, if the change could harm them.
  */
-import { basename } from 'node:path';
 import { type Localizable, msg } from '@drvs/contracts';
 import { hasIdentityLibrary, IDENTITY_FOLDER } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
@@ -68,9 +67,7 @@ export async function cpuTimeRisk(
   if (!hasIdentityLibrary(pids)) return undefined;
   for (const each of await describeProcesses(pids)) {
     if (each.usesLibrary || isStarting(each)) continue;
-    const gap = facts[`#clock-gap-${each.pid}`] ?? '';
-    const isTop = gap === 'busybox' && (await appletOf(each.pid)) === 'top';
-    const cause = CLOCK_GAPS[isTop ? 'proc' : gap] ?? (await patchObstacle(each));
+    const cause = CLOCK_GAPS[facts[`#clock-gap-${each.pid}`] ?? ''] ?? (await patchObstacle(each));
     if (cause === undefined || (await readProc(each.pid, 'environ')).split('\0').includes(ALLOWS_RESET))
       continue;
     return msg`its program ${each.name} would count its CPU time from zero again, because ${cause} (${ALLOWS_RESET} in its environment allows that)`;
@@ -85,10 +82,11 @@ async function patchObstacle(each: TaskProcess): Promise<Localizable | undefined
   return obstacle ?? ((await hasEntries(each.pid)) ? undefined : msg`the task began before release 0.6.0`);
 }
 
-/** The name by which BusyBox chooses the program that it runs. */
-async function appletOf(pid: number): Promise<string> {
-  const [program = '', applet = ''] = (await readProc(pid, 'cmdline')).split('\0');
-  return basename(basename(program) === 'busybox' ? applet : program);
+/** `busybox cp` has no name of its own. BusyBox's shell keeps its files at descriptors from 10 on. */
+async function isCopying(pid: number, name: string): Promise<boolean> {
+  if (name !== 'busybox') return COPIERS.has(name);
+  const files = (await openFilesOf([pid])).filter(({ link }) => /\/fd\/[3-9]$/.test(link));
+  return files.some(({ isWritable }) => isWritable) && files.some(({ isWritable }) => !isWritable);
 }
 
 /** glibc's loader has not yet mapped the library, which it does before the C library. */
@@ -110,7 +108,7 @@ async function riskOf(
   const file = await rememberedFile(pid, isRenumbered);
   if (file)
     return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
-  if (COPIERS.has(name) || COPIERS.has(await appletOf(pid)))
+  if (await isCopying(pid, name))
     return msg`its program ${name} is copying files, and may skip those with a new device number`;
   if (hasChildren && START_TIME_READERS.test(maps))
     return msg`its program ${name} may not recognize its child processes by their new start times`;
