@@ -143,9 +143,9 @@ export class OutputLog {
     return withBody({ offset: pieces[0]?.offset ?? offset }, Buffer.concat(pieces.map(({ bytes }) => bytes)));
   }
 
-  /** Resolves when nothing is pending, or the pool has refused it. */
-  async flush(): Promise<void> {
-    while (this.#pending.length > 0 || this.#writing) {
+  /** Resolves when nothing before `end` is pending, or the pool has refused it. */
+  async flush(end = Number.POSITIVE_INFINITY): Promise<void> {
+    while (this.storedEnd < end && (this.#pending.length > 0 || this.#writing)) {
       this.storeNow();
       await this.#writing;
       if (this.#isAwaitingRetry) return;

@@ -168,6 +168,12 @@ test('a checkpoint that release 0.5.0 has begun to resume gives the output of on
   expect((await logged())[0]).toBe('0\n1\n2\n33\n');
 });
 
+test('a reader gets only stored text of a task that can run again', async () => {
+  expect(task.log.storedEnd).toBe(0);
+  expect(await task.readOutput(0)).not.toEqual([]);
+  expect(task.log.storedEnd).toBe(task.log.end);
+});
+
 test('a handover during the repeat supersedes the text that has not been repeated yet', async () => {
   await resume(4);
   print('2\n');

@@ -337,7 +337,10 @@ export class Task {
   }
 
   async readOutput(offset: number): Promise<OutputPiece[]> {
-    return withSupersededAsErrors(await this.log.read(offset), this.#superseded);
+    const pieces = await this.log.read(offset);
+    // The next primary must know all that a reader has of a lost run, to compare or supersede it.
+    if (this.isRecoverable && pieces.length > 0) await this.log.flush(endOf(pieces.at(-1)!));
+    return withSupersededAsErrors(pieces, this.#superseded);
   }
 
   /** Adds a line of DRVS's own to its standard error. */
