@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { prepareTransfersForStop } from '../../libs/dvos/src/linux/host/checkpoint/blocked-transfers.js';
 import { freeze, thaw } from '../../libs/dvos/src/linux/host/task-freezer.js';
 import { isLab, labDescribe, labTest, labTestWith, scaled } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
@@ -150,6 +151,25 @@ describeAsRoot('the identity of a linux task', () => {
       await freeze(task.pid, folders);
       await thaw(folders);
       expect(await finish(task)).toBe('same\n');
+    });
+
+    test('neither stops nor freezes a static program on arm64', async () => {
+      const task = await startWaiting("busybox sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' arm64");
+      const pids = [Number(hostPidOf('busybox sh -c .* arm64'))];
+      await prepareTransfersForStop(pids);
+      const { arch } = process;
+      Object.defineProperty(process, 'arch', { value: 'arm64' });
+      await expect(
+        prepareTransfersForStop(pids).finally(() => Object.defineProperty(process, 'arch', { value: arch })),
+      ).rejects.toThrow('not x86-64');
+      await finish(task);
+    });
+
+    test('finishes transfers with wrappers alone, as on arm64', () => {
+      const native = join(import.meta.dirname, '../../libs/dvos/native');
+      const script = join(import.meta.dirname, 'wrapped-transfers.sh');
+      const output = execFileSync('unshare', ['-m', 'sh', script, native, GUESTS], { encoding: 'utf8' });
+      expect(output).toBe('same\nsame\n');
     });
 
     labTest('fills the buffers of long reads of random bytes', async () => {

@@ -75,6 +75,11 @@ static uint32_t loaded_number(const uint8_t *code) {
   return code[0] != MOVE_TO_EAX || code[-1] == 0x41 || code[-1] == 0x49 || is_offset ? UINT32_MAX : number;
 }
 
+/* These open a file in /proc, or read it again from its beginning. */
+static inline bool is_file_number(uint32_t number) {
+  return number == SYS_open || number == SYS_openat || number == SYS_lseek || number == SYS_pread64;
+}
+
 static bool loads_clock_call(const uint8_t *code) {
   uint32_t number = loaded_number(code);
   /* The library patches the code that the program maps later (../identity/late-code.c). */

@@ -1,11 +1,5 @@
 #include "waits.h"
 
-#ifndef __x86_64__
-void wait_continue(pid_t thread, bool has_restart_block) { (void)thread, (void)has_restart_block; }
-void wait_admit_signals(pid_t thread) { (void)thread; }
-void wait_finish_transfer(pid_t thread) { (void)thread; }
-bool wait_needs_entry(pid_t thread) { return (void)thread, false; }
-#else
 #include "identity.h"
 #include "injection.h"
 
@@ -24,6 +18,40 @@ bool wait_needs_entry(pid_t thread) { return (void)thread, false; }
 #include <time.h>
 #include <unistd.h>
 
+static long long deliverable_signals(pid_t thread) {
+  long long pending = proc_number(thread, "status", "SigPnd: %llx") | proc_number(thread, "status", "ShdPnd: %llx");
+  return pending & ~proc_number(thread, "status", "SigBlk: %llx");
+}
+
+static bool has_handler_to_run(pid_t thread) { return deliverable_signals(thread) & proc_number(thread, "status", "SigCgt: %llx"); }
+
+typedef enum { STOPPED, RELEASED, REDIRECTED } TransferStep;
+
+/* @param is_overruled another library finishes the call, and this one's wrappers must not */
+static void note_in_table(Table *table, pid_t thread, TransferStep step, bool is_overruled) {
+  if (!table) return;
+  table->short_transfers += step == STOPPED;
+  int32_t id = proc_number(thread, "status", "NSpid: %*d %lld"), *slot = table->signalled + id % SIGNALLED_SLOTS;
+  if (is_overruled || has_handler_to_run(thread)) *slot = id;
+  else if (step == REDIRECTED) *slot = -id;
+  else if (abs(*slot) == id) *slot = 0;
+  unmap_table(table);
+}
+
+/* The task's library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
+static void note_short_transfer(pid_t thread, TransferStep step) {
+  Table *added = map_table(thread, TRANSFERS_LIBRARY);
+  note_in_table(added, thread, step, false);
+  note_in_table(map_table(thread, IDENTITY_LIBRARY), thread, step, added && step == REDIRECTED);
+}
+
+#ifndef TRACER_FINISHES_TRANSFERS
+/* Without the thread's registers, any call may have been cut short (../identity/transfer-wrappers.c). */
+void wait_continue(pid_t thread, bool has_restart_block) { (void)has_restart_block, note_short_transfer(thread, STOPPED); }
+void wait_admit_signals(pid_t thread) { note_short_transfer(thread, RELEASED); }
+void wait_finish_transfer(pid_t thread) { (void)thread; }
+bool wait_needs_entry(pid_t thread) { return (void)thread, false; }
+#else
 typedef struct user_regs_struct Registers;
 
 /* What an interrupted call returns inside the kernel (include/linux/errno.h). */
@@ -141,13 +169,6 @@ static Wait wait_of(pid_t thread, int call, Registers *r) {
   }
 }
 
-static long long deliverable_signals(pid_t thread) {
-  long long pending = proc_number(thread, "status", "SigPnd: %llx") | proc_number(thread, "status", "ShdPnd: %llx");
-  return pending & ~proc_number(thread, "status", "SigBlk: %llx");
-}
-
-static bool has_handler_to_run(pid_t thread) { return deliverable_signals(thread) & proc_number(thread, "status", "SigCgt: %llx"); }
-
 /* A file server is not asked. */
 static struct statx status_of(pid_t thread, int fd) {
   char path[48];
@@ -197,26 +218,6 @@ static void clear_interruption(pid_t thread, const Registers *r) {
 }
 
 static bool has_transfer_tag(const Registers *r) { return (r->r11 & ~CALL_MASK) == TRANSFER_TAG && r->rcx == r->rip; }
-
-typedef enum { STOPPED, RELEASED, REDIRECTED } TransferStep;
-
-/* @param is_overruled another library finishes the call, and this one's wrappers must not */
-static void note_in_table(Table *table, pid_t thread, TransferStep step, bool is_overruled) {
-  if (!table) return;
-  table->short_transfers += step == STOPPED;
-  int32_t id = proc_number(thread, "status", "NSpid: %*d %lld"), *slot = table->signalled + id % SIGNALLED_SLOTS;
-  if (is_overruled || has_handler_to_run(thread)) *slot = id;
-  else if (step == REDIRECTED) *slot = -id;
-  else if (abs(*slot) == id) *slot = 0;
-  unmap_table(table);
-}
-
-/* The task's library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
-static void note_short_transfer(pid_t thread, TransferStep step) {
-  Table *added = map_table(thread, TRANSFERS_LIBRARY);
-  note_in_table(added, thread, step, false);
-  note_in_table(map_table(thread, IDENTITY_LIBRARY), thread, step, added && step == REDIRECTED);
-}
 
 bool wait_needs_entry(pid_t thread) {
   Registers r;

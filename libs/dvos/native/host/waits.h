@@ -1,7 +1,7 @@
 /*
  * Stopping a thread interrupts the system call that it waits in. Some calls then fail with EINTR although no signal was
  * caught, and CRIU makes every timed wait do so. These functions make the thread repeat the call instead. The caller is
- * the thread's tracer, and the thread is stopped. They do nothing except on x86-64.
+ * the thread's tracer, and the thread is stopped. On arm64, they only tell the task's library of the stop.
  */
 #pragma once
 #define _GNU_SOURCE

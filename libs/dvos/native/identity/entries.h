@@ -24,11 +24,6 @@ static inline bool is_clock_number(uint32_t number) {
   return number == SYS_clock_gettime || number == SYS_getrusage || number == SYS_times || number == SYS_wait4;
 }
 
-/* These open a file in /proc, or read it again from its beginning. */
-static inline bool is_file_number(uint32_t number) {
-  return number == SYS_open || number == SYS_openat || number == SYS_lseek || number == SYS_pread64;
-}
-
 /* The instructions with which a stub goes to an entry. */
 typedef struct __attribute__((packed)) {
   uint8_t move_to_rcx[2];

@@ -70,6 +70,7 @@ WRAPPER(long, syscall, long number, long a, long b, long c, long d, long e, long
     case SYS_lstat:
 #endif
     case SYS_fstat: return CORRECTED(next(number, a, b, c, d, e, f), correct_status((void *)b));
+    case SYS_io_getevents: return FINISHED(next(number, a, b, c, d, e, f), number, a, b, c, d, e, f);
     default: return next(number, a, b, c, d, e, f);
   }
 }

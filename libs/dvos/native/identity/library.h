@@ -125,6 +125,22 @@ long map_patched(const long arguments[6]);
 /* transfers.c */
 /* For TRANSFER_ENTRY of entries.h. Returns the call's whole result. */
 long finish_transfer(long done, const long arguments[6], long number);
+/* Whether a stop since `table.short_transfers` was `before` may have ended this thread's call, and no signal would have. */
+bool is_ended_by_stop(uint32_t before);
+
+/* transfer-wrappers.c */
+long finish_if_short(long done, const long arguments[6], long number);
+/* The whole result of `call`, which makes the system call `number` with these arguments. */
+#ifdef TRACER_FINISHES_TRANSFERS
+#define FINISHED(call, number, ...) (call)
+#else
+#define FINISHED(call, number, ...)                                                                    \
+  ({                                                                                                   \
+    uint32_t before = read_counter(&table.short_transfers);                                            \
+    long done = (call);                                                                                \
+    done > 0 && is_ended_by_stop(before) ? finish_if_short(done, (long[6]){__VA_ARGS__}, number) : done; \
+  })
+#endif
 
 /* proc-stat.c */
 /* Whether the row's pid now belongs to a later process or thread. */

@@ -221,7 +221,7 @@ static ssize_t read_again(int fd, void *buffer, size_t bytes, ssize_t count) {
 
 WRAPPER(ssize_t, read, int fd, void *buffer, size_t bytes) {
   __typeof__(&wrap_read) next = NEXT(read);
-  if (!is_tracked(fd)) return next(fd, buffer, bytes);
+  if (!is_tracked(fd)) return FINISHED(next(fd, buffer, bytes), SYS_read, fd, (long)buffer, bytes);
   ssize_t count = next(fd, buffer, bytes);
   if (count < 0 || !generation() || KERNEL(lseek, fd, 0, SEEK_CUR) != count) return count;
   count = read_again(fd, buffer, bytes, count);

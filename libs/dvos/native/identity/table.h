@@ -17,6 +17,10 @@
 #define MUSL_CONTAINER_LIBRARY IDENTITY_FOLDER "/identity-musl.so"
 /* Only in a task whose own library has no entries (entries.h). It finishes transfers, by a table of its own. */
 #define TRANSFERS_LIBRARY IDENTITY_FOLDER "/transfers.so"
+/* Whether a tracer finishes short transfers (entries.h); otherwise only wrappers do. A test builds that way for x86-64 too. */
+#if defined __x86_64__ && !defined AS_ARM64
+#define TRACER_FINISHES_TRANSFERS
+#endif
 #define TABLE_MAGIC "DRVS identity 1"
 
 enum { TABLE_ALIGNMENT = 4096, MAX_DEVICES = 256, MAX_ROWS = 16384, MAX_CHANGE_TIMES = 65536, PRIVATE_FOLDERS = 2, SIGNALLED_SLOTS = 256 };
@@ -54,7 +58,7 @@ typedef struct {
   char magic[16];
   /* The number of restores. Nothing is translated while it is 0, and a call during which it changes is repeated. */
   uint32_t generation;
-  /* Raised when a stop of the task has ended a transfer early (host/waits.c). */
+  /* Raised when a stop of the task may have ended a transfer early (host/waits.c). */
   uint32_t short_transfers;
   /* The threads whose transfer a signal would have ended meanwhile, each at its id modulo the size. Negated: `finish_transfer` has the call. */
   int32_t signalled[SIGNALLED_SLOTS];

@@ -15,12 +15,28 @@
 /* Keeps a function's variables off the stack of calls that do not reach it, for the sake of entries.h. */
 #define OWN_FRAME __attribute__((noinline)) static
 
-static bool is_ended_by_stop(uint32_t before) {
+bool is_ended_by_stop(uint32_t before) {
   if (before == read_counter(&table.short_transfers)) return false;
   long thread = KERNEL(gettid, 0);
   return table.signalled[thread % SIGNALLED_SLOTS] != thread;
 }
 
+/* 0 for a descriptor that is no socket. */
+static int socket_option(int socket, int name) {
+  int value = 0;
+  KERNEL(getsockopt, socket, SOL_SOCKET, name, (long)&value, (long)&(socklen_t){sizeof value});
+  return value;
+}
+
+static bool is_stream(int socket) { return socket_option(socket, SO_TYPE) == SOCK_STREAM; }
+
+static struct timeval socket_timeout(int socket, bool is_receiving) {
+  struct timeval timeout = {0};
+  KERNEL(getsockopt, socket, SOL_SOCKET, is_receiving ? SO_RCVTIMEO : SO_SNDTIMEO, (long)&timeout, (long)&(socklen_t){sizeof timeout});
+  return timeout;
+}
+
+#ifdef TRACER_FINISHES_TRANSFERS
 /* A call that has been through `finish_transfer` is short for another reason than a stop. */
 static bool is_left_to_wrapper(uint32_t before) {
   if (!is_ended_by_stop(before)) return false;
@@ -41,21 +57,6 @@ static bool is_left_to_wrapper(uint32_t before) {
     done > 0 ? (ssize_t)done : count;                                                                                   \
   })
 
-/* 0 for a descriptor that is no socket. */
-static int socket_option(int socket, int name) {
-  int value = 0;
-  KERNEL(getsockopt, socket, SOL_SOCKET, name, (long)&value, (long)&(socklen_t){sizeof value});
-  return value;
-}
-
-static bool is_stream(int socket) { return socket_option(socket, SO_TYPE) == SOCK_STREAM; }
-
-static struct timeval socket_timeout(int socket, bool is_receiving) {
-  struct timeval timeout = {0};
-  KERNEL(getsockopt, socket, SOL_SOCKET, is_receiving ? SO_RCVTIMEO : SO_SNDTIMEO, (long)&timeout, (long)&(socklen_t){sizeof timeout});
-  return timeout;
-}
-
 WRAPPER(ssize_t, write, int fd, const char *buffer, size_t bytes) { return COMPLETED(NEXT(write)(fd, buffer + done, bytes - done), true); }
 
 VERSIONED_WRAPPER(ssize_t, send, int socket, const char *buffer, size_t bytes, int flags) {
@@ -65,6 +66,7 @@ VERSIONED_WRAPPER(ssize_t, send, int socket, const char *buffer, size_t bytes, i
 VERSIONED_WRAPPER(ssize_t, recv, int socket, char *buffer, size_t bytes, int flags) {
   return COMPLETED(NEXT(recv)(socket, buffer + done, bytes - done, flags), (flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL && is_stream(socket));
 }
+#endif
 
 /*
  * Fails after a signal handler has run, or after the socket's timeout. Either would have ended the interrupted call, whereas a new
@@ -236,7 +238,7 @@ static long finish_pieces(Transfer *transfer, long done) {
 }
 
 static Transfer transfer_of_message(int fd, const struct msghdr *message, int flags, bool is_receiving) {
-  return (Transfer){fd, flags, is_receiving ? SYS_recvfrom : SYS_sendto, is_receiving && message->msg_control, message->msg_iov, message->msg_iovlen};
+  return (Transfer){fd, flags, is_receiving ? SYS_recvfrom : SYS_sendto, is_receiving && message->msg_control, message->msg_iov, (unsigned)message->msg_iovlen};
 }
 
 /* sendmmsg and recvmmsg count messages, of which the last may be incomplete. The kernel has reduced recvmmsg's timeout. */

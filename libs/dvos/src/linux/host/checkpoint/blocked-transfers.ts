@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { open, readdir, readlink } from 'node:fs/promises';
 import { msg } from '@drvs/contracts';
 import { addTransfersLibrary } from '../identity-library.js';
+import { cpuTimeRisk, identityObstacle } from './identity-risks.js';
 import { pinnedError } from './obstacles.js';
 import { fieldOf } from './proc-fields.js';
 import {
@@ -66,6 +67,9 @@ export async function prepareTransfersForStop(pids: readonly number[]): Promise<
  * @throws DrvsError with `details.pinned`
  */
 export async function requireNoFragileTransfer(pids: readonly number[]): Promise<void> {
+  // On arm64 only the library's wrappers finish a call, so a program that has to stay is not stopped either.
+  const risk = process.arch === 'x64' ? undefined : identityObstacle(await cpuTimeRisk(pids));
+  if (risk !== undefined) throw pinnedError(risk);
   for (const pid of pids) {
     for (const thread of await readdir(`/proc/${pid}/task`).catch(() => [])) {
       const call = await callOf(pid, thread);
