@@ -16,8 +16,9 @@ import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { z } from 'zod';
 import { fromZod, toDrvsError, toProblem } from '../../apps/api/src/platform/http/problem.filter.js';
-import { errorTexts, untaggedByType } from '../support/error-texts.js';
+import { errorTexts } from '../support/error-texts.js';
 import { labTest } from '../support/lab.js';
+import { untranslatedTexts } from '../support/untranslated-texts.js';
 
 const read = (path: string) =>
   JSON.parse(readFileSync(join(import.meta.dirname, '../../apps/portal/src', path), 'utf8'));
@@ -63,9 +64,9 @@ describe('Errors in Spanish', () => {
   });
 
   labTest(
-    'have a translation of each literal that the types show to be a message',
+    'have a translation of each literal that the types show to be a message or a part of one',
     () => {
-      expect(untaggedByType().filter(({ id, hasValues }) => hasValues || !catalog.has(id))).toEqual([]);
+      expect(untranslatedTexts(catalog)).toEqual([]);
     },
     300_000,
   );

@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EVENT_DATA, type EventKind } from '@drvs/contracts';
+import { EVENT_DATA, type EventKind, MIGRATION_CHECKS, OPERATION_KINDS } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
+import { SETTING_KEYS } from '../../apps/api/src/platform/settings/settings.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -57,6 +58,26 @@ describe('Reasons of planners in other languages than English', () => {
     const words = wordsOf(path, name);
     expect(words.length).toBeGreaterThan(3);
     expect(words.filter((word) => !(word in apiTexts.reasons))).toEqual([]);
+  });
+});
+
+describe('Codes in other languages than English', () => {
+  const spanish = JSON.parse(read('apps/portal/src/messages/es.json'));
+  const jobs = readdirSync(join(root, 'libs/dvos/src/linux/jobs'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => /(?<!\.test)\.ts$/.test(path))
+    .map((path) => read(`libs/dvos/src/linux/jobs/${path}`));
+  const jobReasons = [...jobs.join('\n').matchAll(/\breason(?::| =| \?\?)[^'\n]*'([A-Z][a-z]\w+|QOS\w+)'/g)];
+
+  it.each([
+    ['jobs.reasons', jobReasons.map(([, reason]) => reason)],
+    ['migrate.checks', MIGRATION_CHECKS],
+    ['operation.kinds', OPERATION_KINDS],
+    // The screen of backups has fields of its own for these.
+    ['settings.names', SETTING_KEYS.filter((key) => !key.startsWith('backup.'))],
+  ])('%s has words for each code', (group, codes) => {
+    const wordsOf = (code) => `${group}.${code}`.split('.').reduce((inside, key) => inside?.[key], spanish);
+    expect(codes.length).toBeGreaterThan(5);
+    expect(codes.filter((code) => typeof wordsOf(code) !== 'string')).toEqual([]);
   });
 });
 

@@ -4,15 +4,15 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 
-const ROOT = join(import.meta.dirname, '../..');
+export const ROOT = join(import.meta.dirname, '../..');
 const SOURCES = [
   'apps/{api,node-agent}/src/**/*.ts',
   'libs/{contracts,drvmm-core,dvos,input,policy,webassembly}/src/**/*.ts',
 ];
-const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
-/** Start-up, commands on the API's host, agents and the protocols themselves: only tagged texts need a translation. */
-const NOT_IN_THE_PORTAL =
-  /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/((linux|supervisor)\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
+export const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
+/** Start-up, commands on a host and the protocols themselves: only tagged texts need a translation. */
+export const NOT_IN_THE_PORTAL =
+  /node-agent\/src\/(?!supervisor|container|power)|power\/shutdown|supervisor\/(confinement|container-supervisor)|pool-marker|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|policy\/src\/(simulation\/trace|snapshot)\//;
 
 /** Functions that take a text which the portal shows, wherever they are called. */
 const SHOWING = [
@@ -53,13 +53,12 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
   'libs/contracts/src/node-kinds.ts': ['STILL_TRYING'],
   'libs/dvos/src/host/cgroups/detect.ts': ['notes', 'notes.push', 'why'],
   'libs/dvos/src/host/network/node-key.ts': ['this.notes', 'cause'],
-  'libs/dvos/src/host/pool/pool-health.ts': ['DrvsError'],
   'libs/dvos/src/host/privileges.ts': ['notes.push'],
   'libs/dvos/src/host/program-checks.ts': ['obstacleOf'],
   'libs/dvos/src/host/programs.ts': ['remedy'],
   'libs/dvos/src/linux/before-restore.ts': ['HELD', 'DISCARDED'],
   'libs/dvos/src/linux/host/checkpoint/cpu-profile.ts': ['refuse'],
-  'libs/dvos/src/linux/host/checkpoint/criu-support.ts': ['notes', 'DrvsError'],
+  'libs/dvos/src/linux/host/checkpoint/criu-support.ts': ['notes'],
   'libs/dvos/src/linux/host/checkpoint/obstacles.ts': ['CRIU_REFUSALS', 'explainRefusal'],
   'libs/dvos/src/linux/host/node-trial.ts': ['tryContainer'],
   'libs/dvos/src/linux/jobs/accounting/budgets.ts': ['detail'],
@@ -126,7 +125,7 @@ function argumentsOf(node: ts.Node): ReturnType<typeof literalsOf> {
   return isCheck ? literalsOf(node.arguments[1]).filter(ts.isStringLiteralLike) : [];
 }
 
-const idOf = (node: ts.StringLiteralLike | ts.TemplateExpression): string =>
+export const idOf = (node: ts.StringLiteralLike | ts.TemplateExpression): string =>
   ts.isTemplateExpression(node)
     ? node.head.text + node.templateSpans.map(({ literal }, nth) => `{${nth}}${literal.text}`).join('')
     : node.text;
@@ -153,39 +152,6 @@ export function errorTexts(): Record<'ids' | 'untagged', Map<string, string>> {
       ts.forEachChild(node, visit);
     };
     visit(ts.createSourceFile(path, source, ts.ScriptTarget.Latest, true));
-  }
-  return found;
-}
-
-/** Texts that the portal does not show: it words a placement's refusal from its details, and the others are for programs or logs. */
-const NOT_SHOWN =
-  /policy\/src\/(placement\/refusal|plan\/cluster-state)|contracts\/src\/(rpc|localizable)|apps\/cli\//;
-
-/**
- * Asks the type checker, which takes half a minute, for the literals that become a `Localizable` without the `msg` tag.
- * Those of errors are left to `errorTexts`.
- */
-export function untaggedByType(): { id: string; hasValues: boolean; path: string }[] {
-  const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile);
-  const { fileNames, options } = ts.parseJsonConfigFileContent(config, ts.sys, ROOT);
-  const program = ts.createProgram(fileNames, options);
-  const checker = program.getTypeChecker();
-  const isLocalizable = (type?: ts.Type) =>
-    type?.isUnion() && type.types.some(({ aliasSymbol }) => aliasSymbol?.name === 'MessageDescriptor');
-  const isError = (node: ts.Node) => ts.isNewExpression(node) && node.expression.getText().endsWith('Error');
-  const found: ReturnType<typeof untaggedByType> = [];
-  for (const path of fileNames.filter((name) => !NOT_SOURCE.test(name) && !NOT_SHOWN.test(name))) {
-    const visit = (node: ts.Node): void => {
-      const hasValues = ts.isTemplateExpression(node);
-      if ((hasValues || ts.isStringLiteralLike(node)) && !ts.isTaggedTemplateExpression(node.parent)) {
-        const id = idOf(node);
-        const hasWords = (hasValues ? /\b[a-z]{2}/ : /[a-z] [a-z]/i).test(id);
-        if (hasWords && isLocalizable(checker.getContextualType(node)) && !ts.findAncestor(node, isError))
-          found.push({ id, hasValues, path });
-      }
-      ts.forEachChild(node, visit);
-    };
-    visit(program.getSourceFile(path)!);
   }
   return found;
 }

@@ -239,7 +239,7 @@ export type DvosFeature = keyof typeof FEATURE_NAMES;
 export function requireFeature(kind: string, feature: DvosFeature, field?: string): void {
   if (capabilitiesOf(kind)[feature]) return;
   const others = DvosKind.options.filter((other) => capabilitiesOf(other)[feature]);
-  const create = `a DRVM with ${others.map((other) => `\`--dvos ${other}\``).join(' or ')}`;
+  const create = msg`a DRVM with ${others.map((other) => `\`--dvos ${other}\``).join(' or ')}`;
   throw new DrvsError(
     field === undefined ? 'StateConflict' : 'InvalidInput',
     msg`a ${kind} DRVM does not support ${FEATURE_NAMES[feature]}`,

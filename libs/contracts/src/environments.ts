@@ -117,7 +117,7 @@ const version = z.uuid();
 
 /** API to agent. */
 export const EnvironmentMethods = {
-  /** Installs a version in this node's pool. Chunks `{ line }` are its log. `details.unsolved` names the packages that cannot be installed. */
+  /** Installs a version in this node's pool. Chunks `{ line, lineText }` are its log. `details.unsolved` names the packages that cannot be installed. */
   'environment.install': {
     params: z.object({
       version,

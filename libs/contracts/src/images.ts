@@ -54,7 +54,7 @@ export const ImageMethods = {
     params: z.object({ id, offset: z.int().min(0) }),
     result: Done,
   },
-  /** Stores an image in the pool. Chunks `{ line }` are its log. */
+  /** Stores an image in the pool. Chunks `{ line, lineText }` are its log. */
   'image.create': {
     params: z.object({
       id,

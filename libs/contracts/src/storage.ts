@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { capabilitiesOf } from './dvos.js';
 import { DrvsError } from './errors.js';
+import { type Localizable, msg } from './localizable/index.js';
 
 /**
  * How far a copy of a DRVM's files has come: [lineage, epoch, generation], compared in that order.
@@ -95,10 +96,10 @@ export function usableDiskGiB(
   return spreadFiles ? Math.min(usable, own + MAX_OVERFLOW_GIB) : usable;
 }
 
-export const storageLostHint = (drvm: string, dvos?: string): string =>
+export const storageLostHint = (drvm: string, dvos?: string): Localizable =>
   capabilitiesOf(dvos).pooledFiles
-    ? `Mount the right storage pool, bring the folder back, or restore a backup (\`drvs backup list\`). To go on without the files: \`drvs drvm start ${drvm} --fresh\`.`
-    : `Bring the disk back, or restore a backup (\`drvs backup list\`). To go on without the lost data: \`drvs drvm start ${drvm} --accept-stale\` uses the newest outdated copy, \`drvs drvm start ${drvm} --fresh\` starts empty. Both keep what remains on the nodes.`;
+    ? msg`Mount the right storage pool, bring the folder back, or restore a backup (\`drvs backup list\`). To go on without the files: \`drvs drvm start ${drvm} --fresh\`.`
+    : msg`Bring the disk back, or restore a backup (\`drvs backup list\`). To go on without the lost data: \`drvs drvm start ${drvm} --accept-stale\` uses the newest outdated copy, \`drvs drvm start ${drvm} --fresh\` starts empty. Both keep what remains on the nodes.`;
 
 /** Whether a system call has failed for lack of disk space. */
 export const isDiskFull = (error: unknown): boolean =>

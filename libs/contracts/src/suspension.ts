@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { type Localizable, msg } from './localizable/index.js';
 import type { ContainerContracts } from './method-contract.js';
 
 /** A task that a suspension at shutdown could not save. */
@@ -54,8 +55,8 @@ export const ResumeRefusal = z.object({ code: z.string(), message: z.string(), h
 export type ResumeRefusal = z.infer<typeof ResumeRefusal>;
 
 /** For a suspended DRVM whose image is on a node that is absent. */
-export const discardHint = (drvm: string): string =>
-  `Bring that node back, or give the programs up with \`drvs drvm start ${drvm} --discard-programs\`.`;
+export const discardHint = (drvm: string): Localizable =>
+  msg`Bring that node back, or give the programs up with \`drvs drvm start ${drvm} --discard-programs\`.`;
 
 /**
  * `drvs down` writes the request into each agent's data folder before it signals the agent. The agent then suspends its

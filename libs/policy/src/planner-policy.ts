@@ -1,4 +1,4 @@
-import { DrvsError, DVOS_CAPABILITIES, msg } from '@drvs/contracts';
+import { DrvsError, DVOS_CAPABILITIES, type Localizable, msg } from '@drvs/contracts';
 
 /**
  * All that the planners let an administrator decide. Shares are of the capacity, 0 to 1. The thresholds are tuned
@@ -131,7 +131,7 @@ export function plannerPolicy(changes: Partial2<PlannerPolicy> = {}): PlannerPol
   }
   if (changes.coldUtilisation === undefined)
     policy.coldUtilisation = thresholdBetween(0, policy.coldUtilisation, policy.targetUtilisation);
-  const contradiction = (field: string, message: string): DrvsError =>
+  const contradiction = (field: string, message: Localizable): DrvsError =>
     new DrvsError('InvalidInput', msg`the policy contradicts itself: ${message}`, {
       field,
       hint: 'Change these values together, or reset one to its default (`drvs policy set NAME=`).',
@@ -141,19 +141,19 @@ export function plannerPolicy(changes: Partial2<PlannerPolicy> = {}): PlannerPol
   if (!(coldUtilisation < targetUtilisation && targetUtilisation < hotUtilisation)) {
     throw contradiction(
       'targetUtilisation',
-      `cold ${coldUtilisation}, target ${targetUtilisation} and hot ${hotUtilisation} must be in ascending order`,
+      msg`cold ${coldUtilisation}, target ${targetUtilisation} and hot ${hotUtilisation} must be in ascending order`,
     );
   }
   if (power.headroomLeast >= power.headroomKept) {
     throw contradiction(
       'power.headroomLeast',
-      `nodes are powered on below a headroom of ${power.headroomLeast}, which must be less than the ${power.headroomKept} that is kept`,
+      msg`nodes are powered on below a headroom of ${power.headroomLeast}, which must be less than the ${power.headroomKept} that is kept`,
     );
   }
   if (power.headroomKept >= 1) {
     throw contradiction(
       'power.headroomKept',
-      'the whole cluster would have to stay free, so no node could ever be powered off',
+      msg`the whole cluster would have to stay free, so no node could ever be powered off`,
     );
   }
   for (const [field, value] of [
@@ -164,7 +164,7 @@ export function plannerPolicy(changes: Partial2<PlannerPolicy> = {}): PlannerPol
     ['reallocate.memoryStepMiB', reallocate.memoryStepMiB],
     ['power.switchesMax', power.switchesMax],
   ] as const) {
-    if (value <= 0) throw contradiction(field, `${field} is ${value} and must be more than 0`);
+    if (value <= 0) throw contradiction(field, msg`${field} is ${value} and must be more than 0`);
   }
   return policy;
 }

@@ -102,7 +102,7 @@ export class WorkFolder {
     const { path, problems } = this;
     const shortened = (text: Localizable): string => String(text).slice(0, MAX_DETAIL_LENGTH).toWellFormed();
     const named = problems.slice(0, MAX_DETAILS).map((text) => reviveMessage(shortened(text), text));
-    const more = problems.length > MAX_DETAILS ? [`${problems.length - MAX_DETAILS} more`] : [];
+    const more = problems.length > MAX_DETAILS ? [msg`${problems.length - MAX_DETAILS} more`] : [];
     const detailText = joinMessages([...named, ...more], '; ');
     const detail = String(detailText);
     const leftOut = [...this.#leftOut.tree, ...this.#leftOut.entry].slice(0, MAX_DETAILS).map(shortened);

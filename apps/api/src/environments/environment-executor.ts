@@ -10,6 +10,7 @@ import {
   type OperationKind,
   packageName,
   pipName,
+  reviveMessages,
 } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
@@ -20,6 +21,7 @@ import type { Prisma } from '../gen/client.js';
 import { type ImageNode, imageNodes } from '../images/image-nodes.js';
 import { type Room, roomFor } from '../images/image-room.js';
 import { OperationHandlers } from '../operations/operation-handlers.js';
+import { lineOfChunk } from '../operations/operation-logs.js';
 import type { PlannedStep } from '../operations/operation-plan.js';
 import type {
   OperationClosing,
@@ -42,7 +44,6 @@ import {
 import { kernelsOf, withKernels, withLines } from './package-list.js';
 import { isPackage, mergeVariables, requestedParts, withoutHashes } from './requested.js';
 
-const LogChunk = z.object({ line: z.string() });
 const Unsolved = z.object({
   unsolved: z.array(z.string()),
   areMissing: z.boolean(),
@@ -135,10 +136,11 @@ export class EnvironmentExecutor implements StepExecutor {
       cpuMilli: Math.round((await this.settings.get('images.buildCpu')) * 1_000),
       memoryMiB: await this.settings.get('images.buildMemoryMiB'),
     };
-    const onChunk = (chunk: unknown): void => context.log(LogChunk.parse(chunk).line);
+    const onChunk = (chunk: unknown): void => context.log(lineOfChunk(chunk));
     const pipIndex = (await this.settings.get('environments.pipIndex')) ?? undefined;
     const sources = { channels, pipIndex, sourceHosts: await this.settings.get('environments.sourceHosts') };
-    for (const notice of build.notices) context.log(`| ${notice}`);
+    for (const notice of reviveMessages(build.notices, build.noticeTexts))
+      context.log(joinMessages(['|', notice], ' '));
     let facts: EnvironmentFacts | undefined;
     for (const node of build.nodes) {
       const agent = await this.links.reach(node.id, node.name);

@@ -6,7 +6,7 @@ import { condaEntry, type Entry, pipEntry, variableEntry } from './package-entry
 import { invalid, listOf, type PackageList, type ReadEntry, type Sources } from './package-list.js';
 import { HASH_OPTION } from './requested.js';
 
-const FILE_HINT = 'Use a file as `conda env export --from-history` writes it, or a requirements.txt.';
+const FILE_HINT = msg`Use a file as \`conda env export --from-history\` writes it, or a requirements.txt.`;
 /** No requirement begins with a key or a list's dash. */
 const LOOKS_LIKE_YAML = /^([ \t{]*["']?\w+["']? ?:(\s|$)|[ \t]*- )/m;
 const CONDA_EXPORT = /^(# \$ conda create |[\w.-]+=\d[^=\s]*=\w)/m;

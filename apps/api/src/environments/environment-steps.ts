@@ -1,4 +1,4 @@
-import { DEFAULT_CHANNEL, type OperationKind, Platform } from '@drvs/contracts';
+import { DEFAULT_CHANNEL, type Localizable, type OperationKind, Platform } from '@drvs/contracts';
 import { z } from 'zod';
 import { once, type PlannedStep, stepsOf } from '../operations/operation-plan.js';
 
@@ -15,6 +15,7 @@ export const EnvironmentBuild = z.object({
   leftOutChannels: z.array(z.string()).default([]),
   /** For the log. */
   notices: z.array(z.string()).default([]),
+  noticeTexts: z.array(z.custom<Localizable>()).optional(),
   platform: Platform.default({}),
   /** The packages of an earlier installation, which is repeated. */
   exact: z.array(z.string()).optional(),

@@ -214,7 +214,7 @@ export class EnvironmentsService {
       requested: list.packages,
       channels: list.channels,
       leftOutChannels: list.leftOutChannels,
-      notices: list.notices.map(String),
+      ...noticeFields(list.notices),
       platform: build.exact ? platformOfExact(platform, repaired !== undefined) : platform,
       tenant: { id: tenantId, name: tenant.name },
       // Other departments' tasks can enter the folder of versions, so its name must not be guessable.

@@ -3,6 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../cluster/agents/agent-links.js';
 import { OperationHandlers } from '../operations/operation-handlers.js';
+import { lineOfChunk } from '../operations/operation-logs.js';
 import type { PlannedStep } from '../operations/operation-plan.js';
 import type {
   OperationClosing,
@@ -34,7 +35,6 @@ export const ImageWork = z.object({
 export type ImageWork = z.infer<typeof ImageWork>;
 
 const Deletion = ImageWork.pick({ id: true, name: true }).extend({ digest: z.string().optional() });
-const LogChunk = z.object({ line: z.string() });
 /** How long a node that is away is waited for. */
 const RETRY_MS = 60_000;
 /** The agent keeps to the time limit itself; this is for one that hangs. */
@@ -104,7 +104,7 @@ export class ImageExecutor implements StepExecutor {
         async (bytes) => uploadImage(await this.links.direct(agent), id, bytes, room, signal),
         signal,
       ));
-    const onChunk = (chunk: unknown) => context.log(LogChunk.parse(chunk).line);
+    const onChunk = (chunk: unknown) => context.log(lineOfChunk(chunk));
     const { result: facts } = await agent
       .call(
         'image.create',

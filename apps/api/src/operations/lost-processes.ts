@@ -1,4 +1,4 @@
-import { type ContainerEvent, DrvsError, type LostProcess, msg } from '@drvs/contracts';
+import { type ContainerEvent, DrvsError, joinMessages, type LostProcess, msg } from '@drvs/contracts';
 import type { Transaction } from '../platform/database/database.js';
 import { MAX_LOST_PROCESSES, operationRepository } from './operation.repository.js';
 
@@ -38,12 +38,12 @@ export async function lossOf(tx: Transaction, operationId: string): Promise<Drvs
   if (lost.length === 0) return null;
   const count =
     lost.length === 1
-      ? '1 process was'
-      : `${lost.length}${lost.length < MAX_LOST_PROCESSES ? '' : ' or more'} processes were`;
-  const named = lost.slice(0, MAX_NAMED).map(({ drvm, pid, node }) => `${drvm}/${pid} on ${node}`);
+      ? msg`1 process was`
+      : msg`${lost.length}${lost.length < MAX_LOST_PROCESSES ? '' : msg` or more`} processes were`;
+  const named = lost.slice(0, MAX_NAMED).map(({ drvm, pid, node }) => msg`${drvm}/${pid} on ${node}`);
   return new DrvsError(
     'ProcessesLost',
-    msg`${count} lost during the operation: ${named.join(', ')}${lost.length > MAX_NAMED ? ', …' : ''}`,
+    msg`${count} lost during the operation: ${joinMessages(named, ', ')}${lost.length > MAX_NAMED ? ', …' : ''}`,
     {
       hint: msg`All its steps are done. \`drvs op show ${operationId}\` lists the processes to start again.`,
     },

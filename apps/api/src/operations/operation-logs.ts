@@ -36,6 +36,14 @@ export function logLine(position: number | null, level: LogLine['level'], whole:
   return { position, level, text: String(text), message: descriptorOf(text) };
 }
 
+const LogChunk = z.object({ line: z.string(), lineText: z.unknown().optional() });
+
+/** A line that an agent sends while it builds an image or an environment. */
+export function lineOfChunk(chunk: unknown): Localizable {
+  const { line, lineText } = LogChunk.parse(chunk);
+  return reviveMessage(line, lineText);
+}
+
 /** What operations did, line by line. */
 @Injectable()
 export class OperationLogs {

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { type ContainerSpec, DrvsError, pemBlocks } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg, pemBlocks } from '@drvs/contracts';
 import type { DrvmStore, Place } from './drvm-store.js';
 import { keyOf } from './key-ring.js';
 
@@ -8,21 +8,21 @@ export function checkSpec(store: DrvmStore, present: ContainerSpec | null, spec:
   const place = store.place();
   const key = store.key();
   if (!place || !key) {
-    throw new DrvsError('StateConflict', `DRVM ${spec.drvmId} was not prepared on this node`, {
+    throw new DrvsError('StateConflict', msg`DRVM ${spec.drvmId} was not prepared on this node`, {
       hint: 'Call drvm.prepare first and sign the certificate request that it returns.',
     });
   }
   if (present && spec.generation < present.generation) {
     throw new DrvsError(
       'StaleGeneration',
-      `generation ${spec.generation} of DRVM ${spec.drvmId} is older than ${present.generation}, which this node holds`,
+      msg`generation ${spec.generation} of DRVM ${spec.drvmId} is older than ${present.generation}, which this node holds`,
       { hint: 'Read the current spec and change that.' },
     );
   }
   if (place.index !== spec.index) {
     throw new DrvsError(
       'StateConflict',
-      `DRVM ${spec.drvmId} was prepared here with index ${place.index}, not ${spec.index}`,
+      msg`DRVM ${spec.drvmId} was prepared here with index ${place.index}, not ${spec.index}`,
       { hint: 'The index never changes. Delete the DRVM on this node and prepare it again.' },
     );
   }
@@ -30,7 +30,7 @@ export function checkSpec(store: DrvmStore, present: ContainerSpec | null, spec:
   if (own && own.port !== place.port) {
     throw new DrvsError(
       'StateConflict',
-      `the spec says port ${own.port}, but port ${place.port} was prepared here`,
+      msg`the spec says port ${own.port}, but port ${place.port} was prepared here`,
       { hint: 'Use the port that drvm.prepare returns.' },
     );
   }
@@ -49,7 +49,7 @@ function checkCertificate(spec: ContainerSpec, key: string): void {
       certificate.verify(new X509Certificate(authority).publicKey),
     );
   } catch (error) {
-    throw new DrvsError('InvalidInput', `the certificate cannot be read: ${(error as Error).message}`, {
+    throw new DrvsError('InvalidInput', msg`the certificate cannot be read: ${(error as Error).message}`, {
       field: 'certificate',
     });
   }

@@ -157,7 +157,7 @@ export class ContainerWatch {
         hasGivenUp ? msg`${end}; too many failures, ${again}` : msg`${end}; ${again}`,
       );
       this.#settleWaiters(
-        new DrvsError('ContainerUnreachable', `DRVM ${this.store.drvmId} did not start: ${end}`),
+        new DrvsError('ContainerUnreachable', msg`DRVM ${this.store.drvmId} did not start: ${end}`),
       );
       await this.#delay(delayMs, aborted);
     }

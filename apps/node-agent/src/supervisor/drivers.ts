@@ -1,4 +1,11 @@
-import { type ContainerSpec, type CpuProfile, DrvsError, type NodeNote, type Verdict } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  type CpuProfile,
+  DrvsError,
+  msg,
+  type NodeNote,
+  type Verdict,
+} from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DvosHost, HostSlice } from '@drvs/dvos';
 import {
@@ -99,7 +106,7 @@ export class Drivers {
   ): Pick<Required<DvosHost>, Use> {
     const host = this.#hosts.get(kind);
     if (host?.[use]) return host as Required<DvosHost>;
-    throw new DrvsError('NotFound', `the files of a ${kind} DRVM need its container`);
+    throw new DrvsError('NotFound', msg`the files of a ${kind} DRVM need its container`);
   }
 
   sliceOf(spec: ContainerSpec | null): HostSlice | null {

@@ -1,5 +1,5 @@
 import { createServer, type Server } from 'node:net';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 
 /**
  * Ports on which containers listen for their DRVM's other containers. They come from a range below the one from which
@@ -34,7 +34,7 @@ export class PortHolder {
     }
     throw new DrvsError(
       'InsufficientResources',
-      `no free port for a container among ${this.range.first}-${this.range.last} on ${this.host} in ${MAX_TRIES} tries`,
+      msg`no free port for a container among ${this.range.first}-${this.range.last} on ${this.host} in ${MAX_TRIES} tries`,
       { hint: 'Give the agent another range with DRVS_PORTS, for instance DRVS_PORTS=21000-29999.' },
     );
   }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
 import { pin, usableCpus } from '@drvs/dvos/host';
 import type { Confinement } from './confinement.js';
 import type { ContainerLink } from './container-link.js';
@@ -41,7 +41,7 @@ export class SpecUpdates {
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
-        `the container of DRVM ${this.store.drvmId} is not responding`,
+        msg`the container of DRVM ${this.store.drvmId} is not responding`,
         {
           hint: 'The agent is supervising it; try again in a few seconds.',
         },
@@ -86,7 +86,7 @@ export class SpecUpdates {
     if (residentBytes <= limits.memoryMiB * MIB) return;
     throw new DrvsError(
       'StateConflict',
-      `the container of DRVM ${this.store.drvmId} uses ${Math.ceil(residentBytes / MIB)} MiB, more than the requested ${limits.memoryMiB} MiB`,
+      msg`the container of DRVM ${this.store.drvmId} uses ${Math.ceil(residentBytes / MIB)} MiB, more than the requested ${limits.memoryMiB} MiB`,
       {
         hint: 'Stop some of its processes or move them to another node, then shrink it.',
         details: { class: 'memoryMiB', used: Math.ceil(residentBytes / MIB), wanted: limits.memoryMiB },

@@ -5,6 +5,7 @@ import {
   type ContainerState,
   containerName,
   DrvsError,
+  msg,
   type StoredCopy,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
@@ -128,7 +129,7 @@ export class Supervisor {
 
   async #prepare(drvmId: string, index: number) {
     if (!this.#containers.has(drvmId) && this.#containers.size >= MAX_DRVMS) {
-      throw new DrvsError('InsufficientResources', `this node already has ${MAX_DRVMS} DRVMs`);
+      throw new DrvsError('InsufficientResources', msg`this node already has ${MAX_DRVMS} DRVMs`);
     }
     requireFreeBytes(
       this.root,
@@ -141,7 +142,7 @@ export class Supervisor {
     if (before && before.index !== index && container?.spec) {
       throw new DrvsError(
         'StateConflict',
-        `DRVM ${drvmId} has index ${before.index} on this node, not ${index}`,
+        msg`DRVM ${drvmId} has index ${before.index} on this node, not ${index}`,
         { hint: 'The index never changes. Delete the DRVM on this node first.' },
       );
     }
@@ -228,7 +229,7 @@ export class Supervisor {
   get(drvmId: string): ContainerSupervisor {
     const container = this.#containers.get(checkDrvmId(drvmId));
     if (!container) {
-      throw new DrvsError('NotFound', `DRVM ${drvmId} does not exist on this node`, {
+      throw new DrvsError('NotFound', msg`DRVM ${drvmId} does not exist on this node`, {
         hint: 'Call drvm.prepare first.',
       });
     }

@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorBody, msg } from '@drvs/contracts';
+import { DrvsError, type ErrorBody, type Localizable, msg } from '@drvs/contracts';
 import { type Endpoint, formatEndpoint } from '../ipc/endpoint.js';
 
 /**
@@ -208,7 +208,7 @@ export class MigrationCoordinator {
     if (this.#byEndpoint.has(endpoint)) {
       throw new DrvsError(
         'MigrationUnderWay',
-        `process ${pid} (${formatEndpoint(endpoint)}) is already migrating`,
+        msg`process ${pid} (${formatEndpoint(endpoint)}) is already migrating`,
         {
           hint: 'Wait for that migration to finish, then try again.',
         },
@@ -216,13 +216,13 @@ export class MigrationCoordinator {
     }
     for (const index of [from, to]) {
       if (this.#lostContainers.has(index)) {
-        throw new DrvsError('NodeUnreachable', `container ${index} of this DRVM is not responding`, {
+        throw new DrvsError('NodeUnreachable', msg`container ${index} of this DRVM is not responding`, {
           hint: 'See `drvs node list`; migrate to another node meanwhile.',
         });
       }
     }
     if (this.#inFlight.size >= MAX_UNDER_WAY) {
-      throw new DrvsError('TooManyRequests', `${MAX_UNDER_WAY} migrations are in progress in this DRVM`, {
+      throw new DrvsError('TooManyRequests', msg`${MAX_UNDER_WAY} migrations are in progress in this DRVM`, {
         hint: 'Try again when some have finished.',
       });
     }
@@ -278,7 +278,7 @@ export class MigrationCoordinator {
         else if (state === MigrationState.Orphaned) this.#discard(migration, nowMs, effects);
         return;
       case 'cancel':
-        if (isMoving) this.#restore(migration, 'it was cancelled', nowMs, effects, 'Cancelled');
+        if (isMoving) this.#restore(migration, msg`it was cancelled`, nowMs, effects, 'Cancelled');
         return;
       case 'activated':
         if (state !== MigrationState.Committed || migration.isActivated) return;
@@ -322,7 +322,7 @@ export class MigrationCoordinator {
 
   #restore(
     migration: Migration,
-    reason: string,
+    reason: Localizable,
     nowMs: number,
     effects: MigrationEffect[],
     code: 'MigrationFailed' | 'Cancelled' = 'MigrationFailed',
@@ -380,7 +380,7 @@ export class MigrationCoordinator {
     }
     if (index !== request.to || !this.#inFlight.has(migration.id)) return;
     if (state === MigrationState.Moving) {
-      this.#restore(migration, `container ${index}, its target, was lost`, nowMs, effects);
+      this.#restore(migration, msg`container ${index}, its target, was lost`, nowMs, effects);
     } else if (state === MigrationState.Orphaned || state === MigrationState.Discarding) {
       this.#fail(migration, effects);
     } else if (state === MigrationState.Committed) {
@@ -406,7 +406,7 @@ export class MigrationCoordinator {
     if (nowMs >= migration.deadlineMs) {
       if (migration.state === MigrationState.Moving) {
         const allowedMs = Math.round(migration.deadlineMs - migration.startedMs);
-        this.#restore(migration, `it took longer than ${allowedMs} ms`, nowMs, effects);
+        this.#restore(migration, msg`it took longer than ${allowedMs} ms`, nowMs, effects);
       } else if (migration.state === MigrationState.Orphaned) {
         this.#discard(migration, nowMs, effects);
       }

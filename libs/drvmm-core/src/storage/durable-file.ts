@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { DrvsError, type ErrorCode } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, msg } from '@drvs/contracts';
 import type { z } from 'zod';
 
 const DAMAGED = {
@@ -115,6 +115,6 @@ export function readJson<T>(
     return schema.parse(JSON.parse(text));
   } catch (error) {
     const { code, hint } = damaged;
-    throw new DrvsError(code, `${path} is damaged: ${(error as Error).message}`, { hint, cause: error });
+    throw new DrvsError(code, msg`${path} is damaged: ${(error as Error).message}`, { hint, cause: error });
   }
 }

@@ -9,7 +9,7 @@ import {
 } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
-import { type ContainerPeer, containerName, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
+import { type ContainerPeer, containerName, DrvsError, type FramePipe, msg, RpcPeer } from '@drvs/contracts';
 import { acceptsConnections } from './accepts-connections.js';
 import { LEFT_DRVM } from './link-frame.js';
 import { LinkSession } from './link-session.js';
@@ -191,7 +191,7 @@ class TlsTransport implements Transport {
     await once(server, 'listening').catch((error: NodeJS.ErrnoException) => {
       throw new DrvsError(
         'StateConflict',
-        `cannot listen on ${listen.host}:${listen.port}: ${error.message}`,
+        msg`cannot listen on ${listen.host}:${listen.port}: ${error.message}`,
         {
           hint:
             error.code === 'EADDRINUSE'

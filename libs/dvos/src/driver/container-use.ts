@@ -1,4 +1,4 @@
-import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { guestMemoryBytes } from './container.js';
 
 const MIB = 1_048_576;
@@ -31,7 +31,7 @@ export function checkUse(use: ContainerUse): void {
       'memoryMiB',
       used,
       allowed / MIB,
-      `the programs on ${nameOf(spec.index)} use ${used} MiB; of ${limits.memoryMiB} MiB, ${allowed / MIB} MiB would be for programs`,
+      msg`the programs on ${nameOf(spec.index)} use ${used} MiB; of ${limits.memoryMiB} MiB, ${allowed / MIB} MiB would be for programs`,
       'Stop some of its processes or move them to another node, then shrink it.',
     );
   }
@@ -42,7 +42,7 @@ export function checkUse(use: ContainerUse): void {
     const isOwn = !stay.has(spec.index);
     throw new DrvsError(
       'StateConflict',
-      msg`the spec omits ${nameOf(isOwn ? spec.index : primary)}, which is ${isOwn ? 'this container' : 'the primary'}`,
+      msg`the spec omits ${nameOf(isOwn ? spec.index : primary)}, which is ${isOwn ? msg`this container` : msg`the primary`}`,
       { hint: 'Move the primary to another node of the DRVM first.' },
     );
   }
@@ -59,7 +59,7 @@ export function checkUse(use: ContainerUse): void {
       'processes',
       count,
       0,
-      `${count} processes of the DRVM are on ${nodeName}, which the spec omits`,
+      msg`${count} processes of the DRVM are on ${nodeName}, which the spec omits`,
       'Move them to another node (`drvs migrate`) or stop them first.',
     );
   }
@@ -73,11 +73,11 @@ export function requireDiskFor(fileBytes: number, usableBytes: number): void {
     'diskGiB',
     used,
     wanted,
-    `the DRVM’s files take ${used.toFixed(3)} GiB, more than the requested ${wanted} GiB`,
+    msg`the DRVM’s files take ${used.toFixed(3)} GiB, more than the requested ${wanted} GiB`,
     'Remove some files, then shrink it.',
   );
 }
 
-function inUse(of: string, used: number, wanted: number, message: string, hint: string): DrvsError {
+function inUse(of: string, used: number, wanted: number, message: Localizable, hint: Localizable): DrvsError {
   return new DrvsError('StateConflict', message, { hint, details: { class: of, used, wanted } });
 }

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import {
   commandOf,
   fromCondaForge,
@@ -213,8 +213,8 @@ async function findOrFetch(name: ProgramName): Promise<string> {
   }
   throw new DrvsError(
     'StateConflict',
-    `this node has no usable ${name}, and could not fetch it (${reasons.join('; ') || 'no package manager has a recent one'})`,
-    { hint: `Install a recent ${name} on the node, then try again.` },
+    msg`this node has no usable ${name}, and could not fetch it (${reasons.join('; ') || msg`no package manager has a recent one`})`,
+    { hint: msg`Install a recent ${name} on the node, then try again.` },
   );
 }
 

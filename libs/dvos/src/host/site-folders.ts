@@ -1,7 +1,7 @@
 /** Folders of the node that guests may use. They are often on a file server, so only child processes touch them. */
 
 import { hostname } from 'node:os';
-import { DrvsError, isWritableFolder, siteFolderPath, writablePathsOf } from '@drvs/contracts';
+import { DrvsError, isWritableFolder, msg, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { hostMounts, isLocalFileSystem, type Mount, mountOf } from './mount-table.js';
 import { type CommandResult, runOnPool, unlessHung } from './pool/pool-command.js';
@@ -46,7 +46,7 @@ export async function requireSiteFolder(
   if (result?.code === 0) return;
   throw new DrvsError(
     'StateConflict',
-    `the node cannot show ${path} to tasks: ${result?.error ?? 'its file server is not responding'}`,
+    msg`the node cannot show ${path} to tasks: ${result?.error ?? msg`its file server is not responding`}`,
     {
       hint: 'It must be a readable folder with this real path on every node. Fix that, or withdraw it with `drvs folder remove`.',
     },

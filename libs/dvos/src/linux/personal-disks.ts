@@ -100,7 +100,7 @@ export class PersonalDisks implements PersonalLimits {
   get causes(): string[] {
     return this.shares.shares
       .slice(0, MAX_NAMED)
-      .flatMap(({ owner }) => (this.shares.roomOf(owner) < 0 ? this.#nameOf(owner) : []));
+      .flatMap(({ owner }) => (this.shares.roomOf(owner) < 0 ? String(this.#nameOf(owner)) : []));
   }
 
   async measured(used: ReadonlyMap<number, number> | undefined, usedBytes: number): Promise<void> {
@@ -125,8 +125,8 @@ export class PersonalDisks implements PersonalLimits {
   }
 
   /** Files from before a conversion belong to the shared account. */
-  #nameOf(owner: number): string {
-    return this.accountOf(owner)?.name ?? 'the shared account';
+  #nameOf(owner: number): Localizable {
+    return this.accountOf(owner)?.name ?? msg`the shared account`;
   }
 
   /** @param roomBytes of the pool. Other DRVMs need most of it */

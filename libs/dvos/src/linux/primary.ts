@@ -1,6 +1,6 @@
 /** The primary of a `linux` DRVM: the shared task system, with CRIU's moves and checkpoints, and the job queue. */
 
-import { reviveMessages, taskAddress, textsFields } from '@drvs/contracts';
+import { type Localizable, reviveMessages, taskAddress, textsFields } from '@drvs/contracts';
 import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod, Result } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
@@ -182,7 +182,7 @@ export class LinuxPrimary implements Primary {
     });
   }
 
-  get trouble(): string | null {
+  get trouble(): Localizable | null {
     return this.suspension.trouble;
   }
 

@@ -6,7 +6,7 @@
 
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type HomeMoveResult, type HomePlace, msg } from '@drvs/contracts';
+import { DrvsError, type HomeMoveResult, type HomePlace, type Localizable, msg } from '@drvs/contracts';
 import { SerialQueue, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
@@ -33,7 +33,7 @@ export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> 
   readonly system: TaskSystem;
   readonly methods: PrimaryMethods;
   /** Why the DRVM is not ready. */
-  readonly trouble?: string | null;
+  readonly trouble?: Localizable | null;
   /** @returns what a request must wait for, if anything. That rejects if the request is refused. */
   admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined;
   /** How much must leave a slice before it can be removed. */

@@ -5,7 +5,7 @@
  *                      └──────▶ VmSlice (every node) ──▶ agent: jails, taps
  */
 
-import { guestStopMs } from '@drvs/contracts';
+import { guestStopMs, joinMessages, reviveMessage, textFields } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import type { CallAgent, ContainerOptions } from '../driver/container.js';
 import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
@@ -35,12 +35,13 @@ function vmKind(
       const status = { ...shared, processes: jails.size, failingCheckpoints: primary ? 0 : undefined };
       if (primary === null || status.state === 'stopping') return status;
       const { isReady, refusal, counters } = primary.guests;
+      const own = reviveMessage(status.detail, status.detailText);
       const troubles = troublesOf(primary.guests);
       return {
         ...status,
         state: status.state === 'running' && troubles.length > 0 ? 'degraded' : status.state,
         lacksOnlyLinks: status.lacksOnlyLinks && troubles.length === 0,
-        detail: [status.detail, ...troubles].filter(Boolean).join('; '),
+        ...textFields('detail', joinMessages([own, ...troubles].filter(Boolean), '; ')),
         isReady: status.isReady && isReady,
         resumeRefusal: refusal,
         disk: counters,

@@ -45,7 +45,7 @@ export function parseCsv(
     if (error instanceof InputError) return { rows, fault: error };
     if (!(error instanceof CsvError)) throw error;
     const what =
-      error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'without a closing quote' : 'with text after its end';
+      error.code === 'CSV_QUOTE_NOT_CLOSED' ? msg`without a closing quote` : msg`with text after its end`;
     const hint = 'Put the whole cell in double quotes, and write a quote inside it twice.';
     return {
       rows,

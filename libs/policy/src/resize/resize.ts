@@ -1,6 +1,7 @@
 import {
   DrvsError,
   joinMessages,
+  type Localizable,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
   msg,
@@ -160,13 +161,13 @@ function chooseNodes(
     const goes = [...new Set(wish.remove)];
     for (const id of comes) {
       const node = byId.get(id);
-      if (has.has(id)) throw invalid(`the DRVM is already on ${node?.name ?? id}`);
-      if (goes.includes(id)) throw invalid(`${node?.name ?? id} cannot be both added and removed`);
+      if (has.has(id)) throw invalid(msg`the DRVM is already on ${node?.name ?? id}`);
+      if (goes.includes(id)) throw invalid(msg`${node?.name ?? id} cannot be both added and removed`);
       if (node === undefined || node.closed !== null)
-        throw closed(node?.name ?? id, node?.closed?.reason ?? 'it is unknown');
+        throw closed(node?.name ?? id, node?.closed?.reason ?? msg`it is unknown`);
     }
     const foreign = goes.find((id) => !has.has(id));
-    if (foreign !== undefined) throw invalid(`the DRVM is not on ${byId.get(foreign)?.name ?? foreign}`);
+    if (foreign !== undefined) throw invalid(msg`the DRVM is not on ${byId.get(foreign)?.name ?? foreign}`);
     requireCount(slices.length + comes.length - goes.length);
     return { comes, goes, rejected: [] };
   }
@@ -416,13 +417,13 @@ function requireReplicaDisks(
 
 function requireCount(count: number): void {
   if (count >= 1 && count <= MAX_SLICES) return;
-  throw invalid(`a DRVM must span 1 to ${MAX_SLICES} nodes, and it would have ${count}`);
+  throw invalid(msg`a DRVM must span 1 to ${MAX_SLICES} nodes, and it would have ${count}`);
 }
 
-const invalid = (message: string): DrvsError =>
+const invalid = (message: Localizable): DrvsError =>
   new DrvsError('InvalidInput', message, { field: 'nodes', hint: 'See `drvs drvm show`.' });
 
-const closed = (node: string, why: string): DrvsError =>
+const closed = (node: string, why: Localizable): DrvsError =>
   new DrvsError('InsufficientResources', msg`${node} accepts no new work: ${why}`, {
     field: 'nodes',
     hint: 'Choose another node; see `drvs node list`.',

@@ -6,7 +6,7 @@ export const cpuObstacle = (
   from: NodeRecord | undefined,
   to: NodeRecord | undefined,
   rule: CpuRule | undefined,
-): string | null => (rule && from?.cpu && to?.cpu ? rule(from.cpu, to.cpu) : null);
+): string | null => (rule && from?.cpu && to?.cpu ? (rule(from.cpu, to.cpu)?.toString() ?? null) : null);
 
 /** By source node, the nodes that its tasks can move to. A cluster has few kinds of CPU, so each pair is compared once. */
 export class CpuTargets {

@@ -100,7 +100,7 @@ export class InventoryService {
         const isFound = node.foundTraits.includes(missing);
         throw new DrvsError(
           isFound ? 'StateConflict' : 'NotFound',
-          msg`${node.name} ${isFound ? `has ${missing} as a trait detected by its agent` : `has no trait ${missing}`}`,
+          msg`${node.name} ${isFound ? msg`has ${missing} as a trait detected by its agent` : msg`has no trait ${missing}`}`,
           { field: 'remove', hint: msg`See \`drvs node show ${node.name}\`.` },
         );
       }

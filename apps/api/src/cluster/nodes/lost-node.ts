@@ -15,7 +15,7 @@ export function requireLost(
   holders: readonly string[],
   { force, confirm }: { force: boolean; confirm: string | null },
 ): void {
-  const held = `the node ${node.name} holds slices of ${holders.join(', ')}`;
+  const held = msg`the node ${node.name} holds slices of ${holders.join(', ')}`;
   const details = { drvms: holders };
   if (!force) {
     throw new DrvsError('StateConflict', held, {

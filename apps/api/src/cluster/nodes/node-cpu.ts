@@ -25,7 +25,7 @@ export async function cpuMismatches(
     nodes.flatMap(({ id, inventory }) => {
       const target = cpuOf(inventory);
       const mismatch = source && target && rule(source, target);
-      return mismatch ? [[id, mismatch]] : [];
+      return mismatch ? [[id, String(mismatch)]] : [];
     }),
   );
 }

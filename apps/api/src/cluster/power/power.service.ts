@@ -211,7 +211,7 @@ export class PowerService {
   async #failed({ nodeId, state, reason, reasonText }: NodePower): Promise<DrvsError> {
     const { name } = await this.node(this.database.unrestricted, nodeId);
     return new DrvsError('PowerFailed', msg`${name} is ${state}: ${reviveMessage(reason, reasonText)}`, {
-      hint: msg`Test the driver: drvs node power test ${name}${state === 'quarantined' ? `; then: drvs node release ${name}` : ''}`,
+      hint: msg`Test the driver: drvs node power test ${name}${state === 'quarantined' ? msg`; then: drvs node release ${name}` : ''}`,
     });
   }
 

@@ -117,7 +117,7 @@ export class DevicesService {
       const state = sqlState(error);
       if (state !== UNIQUE_VIOLATION && state !== DEVICE_NOT_TO_BE_HAD) throw error;
       const why =
-        state === UNIQUE_VIOLATION ? 'attached to another DRVM' : 'out of service, or no longer found';
+        state === UNIQUE_VIOLATION ? msg`attached to another DRVM` : msg`out of service, or no longer found`;
       throw new DrvsError('StateConflict', msg`the device ${reference} is ${why}`, {
         hint: 'See `drvs device list`; detach it there first, or put it into service.',
         cause: error,

@@ -4,6 +4,7 @@ import {
   joinMessages,
   type Localizable,
   msg,
+  reviveMessage,
   storageLostHint,
   textsFields,
 } from '@drvs/contracts';
@@ -86,16 +87,17 @@ export class StartWait {
       const node = { id: slice.nodeId, name: slice.nodeName };
       const options = { timeoutMs: STATUS_TIMEOUT_MS, signal };
       const { result } = await this.links.callContainer(node, drvmId, 'container.status', {}, options);
+      const detail = reviveMessage(result.detail, result.detailText);
       if (result.storage?.isLost) {
         const { name, dvos } = await this.slices.drvm(drvmId);
-        throw new DrvsError('StorageLost', msg`${name} cannot start: ${result.detail}`, {
+        throw new DrvsError('StorageLost', msg`${name} cannot start: ${detail}`, {
           hint: storageLostHint(name, dvos),
         });
       }
       if (result.resumeLoss !== undefined) losses.push(result.resumeLoss);
       if (result.resumeRefusal && isLasting(result.resumeRefusal)) throw resumeError(result.resumeRefusal);
       if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
-        return msg`${slice.nodeName}: ${result.detail || result.state}`;
+        return msg`${slice.nodeName}: ${detail || result.state}`;
       this.links.get(slice.nodeId)?.sawRunning(drvmId);
       return null;
     } catch (error) {

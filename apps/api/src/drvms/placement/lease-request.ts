@@ -1,4 +1,4 @@
-import { DrvsError, IDLE_ACTIONS } from '@drvs/contracts';
+import { DrvsError, IDLE_ACTIONS, type Localizable, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndTime, StartTime } from '../../platform/http/instant.js';
 import { marksBehind } from '../model/lease-warnings.js';
@@ -77,7 +77,7 @@ export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
   if (lasts < MIN_LEASE_S || lasts > MAX_LEASE_S) {
     throw wrong(
       'lease.endsAt',
-      `a lease lasts from ${MIN_LEASE_S / MINUTE_S} minutes to 5 years; this one lasts ${Math.round(lasts)} s`,
+      msg`a lease lasts from ${MIN_LEASE_S / MINUTE_S} minutes to 5 years; this one lasts ${Math.round(lasts)} s`,
       'Times are compared in UTC; give the offset, for instance 2026-12-01T08:00:00-03:00.',
     );
   }
@@ -93,7 +93,7 @@ export function keepAndIdleColumns({
   if (idleAfterSeconds !== undefined && idleAction === undefined) {
     throw wrong(
       'lease.idleAction',
-      'idleAfterSeconds needs an idleAction',
+      msg`idleAfterSeconds needs an idleAction`,
       'Give stop, suspend, shrink or notify.',
     );
   }
@@ -102,6 +102,6 @@ export function keepAndIdleColumns({
     : { keepSeconds, idleAction, idleAfterSeconds: idleAfterSeconds ?? IDLE_AFTER_DEFAULT_S };
 }
 
-function wrong(field: string, message: string, hint: string): DrvsError {
+function wrong(field: string, message: Localizable, hint: string): DrvsError {
   return new DrvsError('InvalidInput', message, { field, hint });
 }

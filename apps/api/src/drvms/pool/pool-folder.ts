@@ -22,7 +22,7 @@ export async function deletePoolFolder(
     }),
   );
   const nodes = reached.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
-  const folder = `its folder drvms/${drvmId} in the storage pool`;
+  const folder = msg`its folder drvms/${drvmId} in the storage pool`;
   if (nodes.length === 0) return msg`its nodes are down; ${folder} is deleted when one comes back`;
   if (nodes.some(({ hasSlice }) => hasSlice) || !(await isDeletedForGood(tx, drvmId)))
     return msg`${folder} is kept, as a node may have a newer version of the DRVM`;

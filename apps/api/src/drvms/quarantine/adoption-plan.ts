@@ -92,7 +92,7 @@ export function planAdoption(
     newestFirst.find(({ hasFiles }) => isLost && hasFiles) ??
     newestFirst.find(({ spec }) => isSurveyed && spec === latest);
   if (!home || !primary) {
-    const node = slices.find(({ index }) => index === home?.index)?.node ?? 'its node';
+    const node = slices.find(({ index }) => index === home?.index)?.node ?? msg`its node`;
     throw new DrvsError(
       'StateConflict',
       msg`no connected node has the current files of ${name} with a readable spec`,

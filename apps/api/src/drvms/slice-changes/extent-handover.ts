@@ -105,7 +105,9 @@ function tooLarge(
 }
 
 function notMoved({ name }: SpecifiedDrvm, { node }: Slice, status: ExtentStatus | undefined): DrvsError {
-  const cause = status ? status.failure || 'no node that responds has room for it' : 'it has no primary';
+  const cause = status
+    ? status.failure || msg`no node that responds has room for it`
+    : msg`it has no primary`;
   return new DrvsError('StateConflict', msg`file data of ${name} cannot leave ${node.name}: ${cause}`, {
     hint: msg`The slice stays as it is. See \`drvs drvm show ${name}\`, then try again.`,
   });

@@ -39,7 +39,7 @@ export class ReplicaHandover {
     throw new DrvsError(
       'StateConflict',
       left.hasQuorum
-        ? msg`no other node of ${name} has taken over the replica: ${left.error || 'the copy did not finish'}`
+        ? msg`no other node of ${name} has taken over the replica: ${left.error || msg`the copy did not finish`}`
         : msg`the other nodes of ${name} would have no quorum`,
       { hint: msg`The slice stays where it is. See \`drvs drvm show ${name}\`, then try again.` },
     );

@@ -134,8 +134,8 @@ export async function claimingCapacity<T>(work: () => Promise<T>): Promise<T> {
     if (state !== CAPACITY_EXCEEDED && state !== EXCLUSIVITY_VIOLATED) throw error;
     const what =
       state === CAPACITY_EXCEEDED
-        ? 'the node no longer has the resources that the change needs'
-        : 'the node is exclusive to another DRVM, or others are on it';
+        ? msg`the node no longer has the resources that the change needs`
+        : msg`the node is exclusive to another DRVM, or others are on it`;
     throw new DrvsError('InsufficientResources', what, {
       hint: 'See `drvs node list`, then try again.',
       cause: error,

@@ -1,4 +1,4 @@
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type pg from 'pg';
 import type { User } from '../../gen/client.js';
@@ -148,23 +148,23 @@ export class AuthService {
     const token = parseApiToken(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '');
     const row = token && (await this.#tokens.load('', null, token.id));
     if (!token || !row || !isSecretOf(row.hash, hashedTextOf(token.secret, row.drvmTenantId !== null)))
-      throw staleToken('is unknown');
+      throw staleToken(msg`is unknown`);
     return this.#byTokenRow(row);
   }
 
   /** For a caller who has proven to have the token before. */
   async byTokenId(id: string): Promise<Authenticated> {
     const row = await this.#tokens.load('', null, id);
-    if (!row) throw staleToken('is unknown');
+    if (!row) throw staleToken(msg`is unknown`);
     return this.#byTokenRow(row);
   }
 
   async #byTokenRow(row: TokenRow): Promise<Authenticated> {
-    if (row.revokedAt !== null) throw staleToken('has been revoked');
+    if (row.revokedAt !== null) throw staleToken(msg`has been revoked`);
     if (row.isHeld) throw onHold('NotAuthenticated');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
     if (!isActive({ disabled: row.ownerDisabled ?? false, expiresAt: row.ownerExpiresAt }))
-      throw staleToken('belongs to an account that is disabled or has expired');
+      throw staleToken(msg`belongs to an account that is disabled or has expired`);
     if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
       await credentialRepository.markTokenUsed(this.database.unrestricted, row.id);
     }
@@ -237,7 +237,7 @@ function actorOfToken(row: TokenRow): Actor {
   return { userId: null, tokenId, name, owner, role: 'member', tenantId: drvmTenantId, limited };
 }
 
-function staleToken(why: string): DrvsError {
+function staleToken(why: Localizable): DrvsError {
   return new DrvsError('NotAuthenticated', msg`the API token ${why}`, {
     hint: 'Create a new one with `drvs token create`, or sign in again with `drvs login URL`.',
   });

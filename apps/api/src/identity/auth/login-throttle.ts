@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 
 /** From one address. */
 export const MAX_FAILURES_PER_ACCOUNT = 8;
@@ -33,7 +33,7 @@ export class LoginThrottle {
     this.check(name, address);
     const queue = this.#queues.get(address) ?? { length: 0, last: Promise.resolve() };
     if (queue.length >= MAX_QUEUED_PER_ADDRESS)
-      throw tooMany('too many concurrent sign-ins from this address', 5_000);
+      throw tooMany(msg`too many concurrent sign-ins from this address`, 5_000);
     this.#queues.set(address, queue);
     const run = (): Promise<boolean> => this.#run(name, address, verify);
     const turn = queue.last.then(run, run);
@@ -53,7 +53,7 @@ export class LoginThrottle {
       this.#waitMs(pair, MAX_FAILURES_PER_ACCOUNT),
       Math.min(this.#waitMs(pair, 1), this.#waitMs(`account:${name}`, SUSPICIOUS_FAILURES)),
     );
-    if (waitMs > 0) throw tooMany('too many failed sign-ins to this account from this address', waitMs);
+    if (waitMs > 0) throw tooMany(msg`too many failed sign-ins to this account from this address`, waitMs);
   }
 
   failed(name: string, address: string): void {
@@ -90,7 +90,7 @@ export class LoginThrottle {
   }
 }
 
-function tooMany(message: string, waitMs: number): DrvsError {
+function tooMany(message: Localizable, waitMs: number): DrvsError {
   const retryAfterSeconds = Math.ceil(waitMs / 1000);
   return new DrvsError('TooManyRequests', message, {
     hint: msg`Wait ${retryAfterSeconds} s and try again; an administrator can set a new password.`,

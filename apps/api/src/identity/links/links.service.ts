@@ -1,4 +1,4 @@
-import { AccountLinkView, DrvsError, msg, type NewAccountLinkView } from '@drvs/contracts';
+import { AccountLinkView, DrvsError, type Localizable, msg, type NewAccountLinkView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { User } from '../../gen/client.js';
@@ -85,7 +85,7 @@ export class LinksService {
     const instead = 'Change your password under Your account, or with `drvs user password`.';
     return administer(this.database, actor, reference, instead, async (tx, user) => {
       requireActive(user);
-      if (wanted.mail && !hasMail) throw cannotMail('no mail server is configured', 'Set mail.smtp');
+      if (wanted.mail && !hasMail) throw cannotMail(msg`no mail server is configured`, msg`Set mail.smtp`);
       return this.#issue(tx, actor, user, wanted, portalUrl);
     });
   }
@@ -97,7 +97,8 @@ export class LinksService {
     wanted: NewLink,
     portalUrl: string,
   ): Promise<NewAccountLinkView> {
-    if (wanted.mail && user.email === null) throw cannotMail(`${user.name} has no e-mail address`, 'Set one');
+    if (wanted.mail && user.email === null)
+      throw cannotMail(msg`${user.name} has no e-mail address`, msg`Set one`);
     const [link] = await this.issueAll(tx, actor, [user], wanted, portalUrl);
     const { url: _, ...details } = link!;
     await this.audit.append(tx, actor, 'user.link', `user/${user.name}`, user.tenantId, details);
@@ -149,7 +150,7 @@ export class LinksService {
   /** The URL that links begin with. @throws DrvsError StateConflict if they are to be mailed and cannot be */
   async portalUrl(origin: string, mail: boolean): Promise<string> {
     if (mail && (await this.settings.get('mail.smtp')) === null)
-      throw cannotMail('no mail server is configured', 'Set mail.smtp');
+      throw cannotMail(msg`no mail server is configured`, msg`Set mail.smtp`);
     return (await this.settings.get('signIn.portalUrl')) ?? origin;
   }
 
@@ -245,7 +246,7 @@ function refusal(reason: keyof typeof REFUSALS): DrvsError {
   return new DrvsError('LinkNotValid', message, { hint, field: 'token', details: { reason } });
 }
 
-const cannotMail = (message: string, remedy: string): DrvsError =>
+const cannotMail = (message: Localizable, remedy: Localizable): DrvsError =>
   new DrvsError('StateConflict', message, {
     field: 'mail',
     hint: msg`${remedy}, or hand the link over yourself.`,

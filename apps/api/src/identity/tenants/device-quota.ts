@@ -1,4 +1,4 @@
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, joinMessages, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -52,11 +52,11 @@ export async function requireDeviceQuota(
   if (over.length === 0) return;
   const summary = over.map(
     ({ class: type, quota: limit, used: held, requested }) =>
-      `${requested} ${type} requested, ${held} of ${limit} allocated`,
+      msg`${requested} ${type} requested, ${held} of ${limit} allocated`,
   );
   throw new DrvsError(
     'QuotaExceeded',
-    msg`the quota of ${tenant.name} is insufficient: ${summary.join('; ')}`,
+    msg`the quota of ${tenant.name} is insufficient: ${joinMessages(summary, '; ')}`,
     {
       hint: 'Ask for less, detach a device, or have the quota raised.',
       details: { over },

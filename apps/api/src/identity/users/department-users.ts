@@ -48,7 +48,7 @@ export async function requireOwnsNothing(tx: Transaction, { id, name }: Named): 
   });
   if (rows.length === 0) return;
   const drvms = rows.slice(0, MAX_NAMED).map((drvm) => drvm.name);
-  const more = rows.length > MAX_NAMED ? ` and ${rows.length - MAX_NAMED} more` : '';
+  const more = rows.length > MAX_NAMED ? msg` and ${rows.length - MAX_NAMED} more` : '';
   throw new DrvsError('StateConflict', msg`${name} owns ${drvms.join(', ')}${more}`, {
     hint: msg`Give each DRVM to someone else (\`drvs drvm owner ${drvms[0]} USER\`) or delete it, then try again.`,
     details: { drvms },

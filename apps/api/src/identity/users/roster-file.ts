@@ -92,7 +92,7 @@ function entryOf(
     const issue = text === null ? undefined : schema.safeParse(text).error?.issues[0];
     if (issue) refuse(column, msg`"${text}" is not valid: ${issueText(issue)}`, hint);
   };
-  if (rowFault) refuse(null, rowFault.texts.message, rowFault.hint);
+  if (rowFault) refuse(null, rowFault.texts.message, rowFault.texts.hint);
 
   const names = cells.fullName ? [cells.fullName] : [cells.givenName, cells.surname];
   if (!names.some(Boolean)) names.push(cells.student);

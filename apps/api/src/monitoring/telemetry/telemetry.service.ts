@@ -124,7 +124,7 @@ export class TelemetryService {
     if (found.length > 0 || (node === undefined && drvm === undefined)) return found;
     throw new DrvsError(
       'NotFound',
-      msg`there is no telemetry for ${[drvm, node].filter(Boolean).join(' on ')}`,
+      msg`there is no telemetry for ${drvm && node ? msg`${drvm} on ${node}` : (drvm ?? node ?? '')}`,
       {
         hint:
           isWhole && actor.tenantId !== null

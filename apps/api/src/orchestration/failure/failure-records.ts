@@ -1,5 +1,5 @@
 /** Writes the steps of a node's failure record, with what follows from them for the node and its DRVMs. */
-import { capabilitiesOf, discardHint } from '@drvs/contracts';
+import { capabilitiesOf, discardHint, reviveMessage } from '@drvs/contracts';
 import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { isFenced } from '../../cluster/nodes/fenced.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
@@ -23,7 +23,11 @@ export async function fenceIfReadOff(tx: Transaction, node: NamedNode): Promise<
   const failure = await lockRecord(tx, node.id);
   const power = await tx.nodePower.findUnique({ where: { nodeId: node.id } });
   if (isFenced({ failure }) || !isReadOff(power)) return;
-  await writeStep(tx, node, fencedBy(recordOf(failure), node.name, power!.reason, Date.now()));
+  await writeStep(
+    tx,
+    node,
+    fencedBy(recordOf(failure), node.name, reviveMessage(power!.reason, power!.reasonText), Date.now()),
+  );
 }
 
 /** Each DRVM whose primary was on it gets an event of its own. */

@@ -148,7 +148,7 @@ export const childOutput = (child: Child): Prisma.InputJsonObject => ({
 export function notDone(what: string, { id, state, error }: Child): DrvsError {
   const message = error
     ? DrvsError.fromBody(error as unknown as ErrorBody).texts.message
-    : `its plan is ${state}`;
+    : msg`its plan is ${state}`;
   return new DrvsError('StateConflict', msg`${what}: ${message}`, {
     hint: msg`See \`drvs op show ${id}\`.`,
     details: { operation: id },

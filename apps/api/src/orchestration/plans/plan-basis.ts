@@ -1,5 +1,5 @@
 /** What a stored plan counts on: the generations of nodes and DRVMs, and the sizes of slices. A plan is stale once one has changed. */
-import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, joinMessages, msg, type ResourceAmounts } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Plan } from '../../gen/client.js';
 import { type Transaction } from '../../platform/database/database.js';
@@ -53,8 +53,8 @@ const termsOf = (slice: ResourceAmounts): string =>
 export async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
   const again =
     row.kind === 'undo'
-      ? 'Plan again: drvs plan undo ID'
-      : `Plan again: drvs plan ${row.kind}${row.node === null ? '' : ` ${row.node}`}`;
+      ? msg`Plan again: drvs plan undo ID`
+      : msg`Plan again: drvs plan ${row.kind}${row.node === null ? '' : ` ${row.node}`}`;
   if (row.appliedAt !== null) {
     throw new DrvsError('StateConflict', 'The plan has been carried out already', {
       hint: row.operationId === null ? again : msg`See \`drvs op show ${row.operationId}\`. ${again}`,
@@ -90,8 +90,11 @@ export async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
   const gone =
     Object.keys(basis.nodes).length - nodes.length + Object.keys(basis.drvms).length - drvms.length;
   if (changed.length === 0 && gone === 0) return;
-  const what = [...changed.map((name) => `${name} has changed`), ...(gone > 0 ? [`${gone} removed`] : [])];
-  throw new DrvsError('StaleGeneration', msg`Since the plan was made: ${what.join(', ')}`, {
+  const what = [
+    ...changed.map((name) => msg`${name} has changed`),
+    ...(gone > 0 ? [msg`${gone} removed`] : []),
+  ];
+  throw new DrvsError('StaleGeneration', msg`Since the plan was made: ${joinMessages(what, ', ')}`, {
     hint: again,
     details: { changed, removed: gone },
   });

@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  type Localizable,
   msg,
   PLANNER_KINDS,
   PLANNER_MODES,
@@ -92,7 +93,7 @@ export function changed(kept: KeptSettings, change: PlannerChange): KeptSettings
   return after;
 }
 
-const contradiction = (field: string, message: string, hint: string): DrvsError =>
+const contradiction = (field: string, message: Localizable, hint: Localizable): DrvsError =>
   new DrvsError('InvalidInput', msg`the policy contradicts itself: ${message}`, { field, hint });
 
 /** Modes that want what the values, or other modes, do not let be. */
@@ -100,14 +101,14 @@ function requireSense(kept: Pick<KeptSettings, 'modes'>, { movesPerHourPerNode }
   if (modeOf(kept, 'balance') === 'automatic' && movesPerHourPerNode === 0) {
     throw contradiction(
       'movesPerHourPerNode',
-      'balance is automatic, but the limit of moves per hour is 0',
+      msg`balance is automatic, but the limit of moves per hour is 0`,
       'Let it move something (movesPerHourPerNode=4), or set balance=manual.',
     );
   }
   if (modeOf(kept, 'consolidate') === 'automatic' && modeOf(kept, 'power') === 'off') {
     throw contradiction(
       'modes.power',
-      'consolidate switches nodes off automatically, but plans that would wake them again are switched off',
+      msg`consolidate switches nodes off automatically, but plans that would wake them again are switched off`,
       'Set power=automatic, or consolidate=manual.',
     );
   }
@@ -124,7 +125,7 @@ export function requireKept(change: PlannerChange, nodes: number): void {
   if (typeof nodesMin !== 'number' || nodes === 0 || nodesMin <= nodes) return;
   throw contradiction(
     'power.nodesMin',
-    `${nodesMin} nodes are to stay on, and the cluster has ${nodes}`,
+    msg`${nodesMin} nodes are to stay on, and the cluster has ${nodes}`,
     `At most ${nodes}; add nodes first (\`drvs node enroll-token\`).`,
   );
 }
@@ -154,7 +155,7 @@ function requirePossible(kept: Pick<KeptSettings, 'modes' | 'windows'>): void {
     if (isLeft) continue;
     throw contradiction(
       'windows',
-      `${only.kinds.join(', ')} may run only from ${only.from} to ${only.to}, but quiet windows cover all of that time`,
+      msg`${only.kinds.join(', ')} may run only from ${only.from} to ${only.to}, but quiet windows cover all of that time`,
       'Make the quiet window shorter, or the other one longer.',
     );
   }
@@ -164,7 +165,7 @@ function requirePossible(kept: Pick<KeptSettings, 'modes' | 'windows'>): void {
     if (![...zones].some((zone) => quietOf(kind, zone).every((minute) => minute === 1))) continue;
     throw contradiction(
       'windows',
-      `${kind} is automatic, but quiet windows cover the whole week`,
+      msg`${kind} is automatic, but quiet windows cover the whole week`,
       `Leave some time, or set ${kind}=manual.`,
     );
   }

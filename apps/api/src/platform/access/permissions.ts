@@ -67,7 +67,7 @@ export function mayDo(actor: Actor, permission: Permission): boolean {
 /** @throws DrvsError NotAllowed. What belongs to another tenant is not judged here: it is not found. */
 export function requirePermission(actor: Actor, permission: Permission): void {
   if (mayDo(actor, permission)) return;
-  const scope = actor.role === 'auditor' && !seesWholeCluster(actor) ? ' of a department' : '';
+  const scope = actor.role === 'auditor' && !seesWholeCluster(actor) ? msg` of a department` : '';
   throw new DrvsError('NotAllowed', msg`the role ${actor.role}${scope} does not include ${permission}`, {
     hint: msg`Ask ${actor.tenantId === null ? 'a supra-administrator' : 'the administrator of your department'}.`,
     details: { permission, role: actor.role },

@@ -1,4 +1,4 @@
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import type { FastifyInstance } from 'fastify';
 import { isOwnPath } from './own-paths.js';
 
@@ -29,7 +29,7 @@ export function requireValidInput(value: unknown, path: (string | number)[] = []
   if (path.length >= MAX_JSON_DEPTH) {
     throw invalid(
       path.slice(0, 1),
-      `is nested deeper than ${MAX_JSON_DEPTH} levels`,
+      msg`is nested deeper than ${MAX_JSON_DEPTH} levels`,
       'Send a flatter value.',
     );
   }
@@ -59,18 +59,18 @@ export function parseJson(text: string, field: string): unknown {
 
 function requireValidText(text: string, path: readonly (string | number)[]): void {
   if (text.includes('\0')) {
-    throw invalid(path, 'contains a NUL character', 'Remove it. Upload binary data as a file.');
+    throw invalid(path, msg`contains a NUL character`, 'Remove it. Upload binary data as a file.');
   }
   if (!text.isWellFormed()) {
     throw invalid(
       path,
-      'contains an unpaired UTF-16 surrogate',
+      msg`contains an unpaired UTF-16 surrogate`,
       'Send valid Unicode. The text may have been cut in the middle of a character.',
     );
   }
 }
 
-function invalid(path: readonly (string | number)[], fault: string, hint: string): DrvsError {
+function invalid(path: readonly (string | number)[], fault: Localizable, hint: string): DrvsError {
   const field = path.join('.').slice(0, MAX_FIELD_LENGTH).toWellFormed() || undefined;
-  return new DrvsError('InvalidInput', msg`${field ?? 'the request'} ${fault}`, { field, hint });
+  return new DrvsError('InvalidInput', msg`${field ?? msg`the request`} ${fault}`, { field, hint });
 }

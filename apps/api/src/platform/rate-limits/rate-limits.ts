@@ -120,8 +120,8 @@ function tooMany({ kind, rate }: Limit, seconds: number): DrvsError {
   }[kind];
   const remedy =
     kind === 'address'
-      ? 'signed-in users have a limit of their own'
-      : 'a supra-administrator can set another limit (`drvs setting list`)';
+      ? msg`signed-in users have a limit of their own`
+      : msg`a supra-administrator can set another limit (\`drvs setting list\`)`;
   return new DrvsError('TooManyRequests', msg`${whose} may send ${rate.perSecond} requests a second`, {
     hint: msg`Wait ${retryAfterSeconds} s and try again; ${remedy}.`,
     details: { retryAfterSeconds },

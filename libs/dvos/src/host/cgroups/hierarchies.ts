@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { CgroupTree } from './cgroup-tree.js';
 import { parseCgroupMounts } from './detect.js';
@@ -42,7 +42,7 @@ export class Hierarchies {
         .filter((folder) => !tryRemove(folder));
       if (busy.length === 0) return;
       if (deadline.hasPassed) {
-        throw new DrvsError('Timeout', `the processes in ${busy[0]} cannot be killed`, {
+        throw new DrvsError('Timeout', msg`the processes in ${busy[0]} cannot be killed`, {
           hint: "They are blocked in the host's kernel, perhaps on an unresponsive storage pool. Check the host.",
         });
       }

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError, type EnvironmentFacts, msg, type RpcContext } from '@drvs/contracts';
+import { DrvsError, type EnvironmentFacts, msg, type RpcContext, textFields } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { Hierarchies } from '../cgroups/hierarchies.js';
 import { removeFolder } from '../images/child.js';
@@ -58,7 +58,7 @@ export class EnvironmentJobs {
         const signal = AbortSignal.any([context.signal, timeout]);
         const facts = await install(installation, sandbox, store, progress, signal);
         for (const host of network.refused)
-          await progress.log(`| ${host} is no allowed source, and was not reached`);
+          await progress.log(msg`| ${host} is no allowed source, and was not reached`);
         return facts;
       } catch (error) {
         if (timeout.aborted) throw tookTooLong(timeoutMs, progress.current);
@@ -102,7 +102,7 @@ const groupOf = (version: string): string => `environment-${version}`;
 function limitedLog(context: RpcContext): Progress['log'] {
   let lines = 0;
   return async (line) => {
-    if (++lines <= MAX_LOG_LINES) await context.chunk({ line });
+    if (++lines <= MAX_LOG_LINES) await context.chunk(textFields('line', line));
   };
 }
 

@@ -5,6 +5,7 @@ import {
   type EnvironmentMethods,
   environmentPrefix,
   isOfPip,
+  type Localizable,
   msg,
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
@@ -37,7 +38,7 @@ import { type Sandbox, startInSandbox } from './sandbox.js';
 export type Installation = z.output<(typeof EnvironmentMethods)['environment.install']['params']>;
 
 export interface Progress {
-  log(line: string): Promise<void>;
+  log(line: Localizable): Promise<void>;
   /** The package that pip works on. */
   current?: string;
 }
@@ -78,7 +79,7 @@ export async function install(
     const prefix = environmentPrefix(version);
     const ofConda = await installWithMicromamba(work);
     const { failure } = await run(work, [`${prefix}/bin/python`, '-I', '-c', COMPILE_BYTECODE]);
-    if (failure) await progress.log(`| Python will start slowly, without bytecode: ${printable(failure)}`);
+    if (failure) await progress.log(msg`| Python will start slowly, without bytecode: ${printable(failure)}`);
     const packages = lockOf([...ofConda, ...(await installWithPip(work))]);
     const activated = await outputOf(work, activationCommand(version, installation.variables));
     const variables = readVariables(activated);
@@ -105,10 +106,10 @@ async function installWithMicromamba(work: Work): Promise<string[]> {
   const asked = installation.packages.filter((spec) => !isOfPip(spec));
   const platform = Object.entries(installation.platform).map((pair) => pair.join(' '));
   await progress.log(`$ micromamba create ${printable(asked.join(' '))}`);
-  if (platform.length > 0) await progress.log(`| solved for ${platform.join(', ')}`);
+  if (platform.length > 0) await progress.log(msg`| solved for ${platform.join(', ')}`);
   const { packages, downloadBytes } = await solve(work, asked);
   const mib = Math.ceil(withinLimit(installation, downloadBytes) / 2 ** 20);
-  await progress.log(`| ${packages.length} packages, ${mib} MiB to download`);
+  await progress.log(msg`| ${packages.length} packages, ${mib} MiB to download`);
   await work.store.requireSpare(downloadBytes);
   const command = createCommand(installation, packages, '--always-copy');
   const { process: child, done } = startInSandbox(sandbox, command, signal);

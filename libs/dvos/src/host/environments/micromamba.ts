@@ -3,6 +3,7 @@ import {
   DEFAULT_CHANNEL,
   DrvsError,
   environmentPrefix,
+  type Localizable,
   MAX_ENVIRONMENT_PACKAGES,
   msg,
   PackageSpec,
@@ -101,7 +102,7 @@ export function readSolution(
       .map(({ message }) => message);
     const report = [...errors, failure ?? ''].find((text) => /[├└]─ /.test(text));
     if (report !== undefined) throw new Unsolvable(report.split('\n'));
-    throw unreachable(errors[0] ?? failure ?? 'it printed no solution');
+    throw unreachable(errors[0] ?? failure ?? msg`it printed no solution`);
   }
   const differing = actions.LINK.filter(
     ({ name, md5, sha256 }) =>
@@ -135,7 +136,7 @@ export function lockOf(packages: readonly string[]): string[] {
   );
 }
 
-export const unreachable = (reason: string): DrvsError =>
+export const unreachable = (reason: Localizable): DrvsError =>
   new DrvsError('StateConflict', msg`micromamba could not get the packages: ${reason}`, {
     hint: 'Nothing was changed. Try again; if it persists, ask an administrator to check that the nodes reach conda-forge.',
   });

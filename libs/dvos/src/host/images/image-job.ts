@@ -1,4 +1,4 @@
-import type { ImageSource } from '@drvs/contracts';
+import type { ImageSource, Localizable } from '@drvs/contracts';
 
 /** The creation of one image on this node. */
 export interface ImageJob {
@@ -7,7 +7,7 @@ export interface ImageJob {
   folder: string;
   maxBytes: number;
   signal: AbortSignal;
-  log(line: string): Promise<void>;
+  log(line: Localizable): Promise<void>;
 }
 
 export type ImageRecipe = ImageSource & { kind: 'build' };

@@ -14,8 +14,11 @@ import {
   type ImageFacts,
   type ImageMethods,
   type ImageSource,
+  type Localizable,
   MAX_IMAGE_FILES,
+  msg,
   type RpcContext,
+  textFields,
 } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
@@ -58,7 +61,7 @@ export class ImageJobs {
     return this.#queue.run(id, async () => {
       const folder = join(this.folder, id);
       const timeout = AbortSignal.timeout(timeoutMs);
-      const log = (line: string) => context.chunk({ line });
+      const log = (line: Localizable) => context.chunk(textFields('line', line));
       try {
         await removeFolder(folder);
         await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -103,7 +106,10 @@ export class ImageJobs {
       const archive = this.#uploadOf(upload);
       try {
         if ((await digestOf(archive, signal)) !== digest)
-          throw new DrvsError('BackupDamaged', `the image in the backup does not match its digest ${digest}`);
+          throw new DrvsError(
+            'BackupDamaged',
+            msg`the image in the backup does not match its digest ${digest}`,
+          );
         await this.store.pool.store(id, digest, archive, signal);
       } finally {
         await rm(archive, { force: true });
@@ -130,7 +136,7 @@ export class ImageJobs {
     await Promise.all([digest, this.store.pool.store(job.id, digest, archive, job.signal)]);
     const facts = { ...known, digest: await digest };
     await job.log(
-      `stored ${facts.digest}: ${facts.files} files, ${Math.ceil(facts.sizeBytes / 2 ** 20)} MiB`,
+      msg`stored ${facts.digest}: ${facts.files} files, ${Math.ceil(facts.sizeBytes / 2 ** 20)} MiB`,
     );
     return facts;
   }
@@ -181,6 +187,6 @@ async function digestOf(path: string, signal: AbortSignal): Promise<string> {
 }
 
 const tookTooLong = (timeoutMs: number): DrvsError =>
-  new DrvsError('Timeout', `the image was not ready within ${timeoutMs / 60_000} min`, {
+  new DrvsError('Timeout', msg`the image was not ready within ${timeoutMs / 60_000} min`, {
     hint: 'Split the work over several builds, or ask a supra-administrator to raise the setting images.timeoutMinutes.',
   });

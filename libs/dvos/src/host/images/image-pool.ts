@@ -4,7 +4,7 @@
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { text } from 'node:stream/consumers';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { REQUIRE_SPARE } from '../pool/pool-reserve.js';
 import { type Child, startChild } from './child.js';
 
@@ -36,16 +36,15 @@ for file in images/*."$id".tar; do
   for heir; do name="\${file%%.*}.$heir.tar"; [ -e "$name" ] || ln "$file" "$name" || cp "$file" "$name"; done
 done
 rm -f images/*."$id".tar images/."$id".*.part`;
-const REMEDY =
-  'Restore it with `drvs backup restore DRVM --lost`, or import the same archive again under another name.';
+const REMEDY = msg`Restore it with \`drvs backup restore DRVM --lost\`, or import the same archive again under another name.`;
 
 const missingImage = (pool: string, digest: string): DrvsError =>
-  new DrvsError('NotFound', `the storage pool ${pool} has no image ${digest}`, {
-    hint: `Check that the right pool is mounted. ${REMEDY}`,
+  new DrvsError('NotFound', msg`the storage pool ${pool} has no image ${digest}`, {
+    hint: msg`Check that the right pool is mounted. ${REMEDY}`,
   });
 
 export const damagedImage = (digest: string): DrvsError =>
-  new DrvsError('StorageDamaged', `the image ${digest} is damaged in the storage pool`, { hint: REMEDY });
+  new DrvsError('StorageDamaged', msg`the image ${digest} is damaged in the storage pool`, { hint: REMEDY });
 
 export const hexOf = (digest: string): string => digest.slice('sha256:'.length);
 
@@ -119,7 +118,7 @@ export class ImagePool {
       const isFull = /No space left|quota exceeded/i.test(error.message);
       throw new DrvsError(
         isFull ? 'InsufficientResources' : 'StateConflict',
-        `the images in the storage pool ${pool} cannot be used: ${error.message}`,
+        msg`the images in the storage pool ${pool} cannot be used: ${error.message}`,
         { hint: isFull ? 'Free space in the pool.' : 'Check that the pool is mounted and writable.' },
       );
     });

@@ -10,7 +10,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { chown, mkdir, readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError, ImageDigest, ImageFacts } from '@drvs/contracts';
+import { DrvsError, ImageDigest, ImageFacts, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { removeFolder, startChild } from './child.js';
 import { UNPACKER_UID } from './host-users.js';
@@ -79,7 +79,7 @@ export class ImageStore {
     await source.done;
     if (`sha256:${hash.digest('hex')}` !== digest) throw damagedImage(digest);
     if (failure) {
-      throw new DrvsError('StateConflict', `the image cannot be unpacked: ${failure.message}`, {
+      throw new DrvsError('StateConflict', msg`the image cannot be unpacked: ${failure.message}`, {
         hint: "Check the free space of the node's disk.",
       });
     }

@@ -1,5 +1,5 @@
 /** The JSON documents of the OCI image specification, as far as they are read. Docker's have the same fields. */
-import { DrvsError, ImageDigest } from '@drvs/contracts';
+import { DrvsError, ImageDigest, msg } from '@drvs/contracts';
 import { z } from 'zod';
 
 export const MAX_DOCUMENT_BYTES = 4 * 2 ** 20;
@@ -27,8 +27,8 @@ export function parseDocument<T>(schema: z.ZodType<T>, text: string, name: strin
     return schema.parse(JSON.parse(text));
   } catch (error) {
     const issue = error instanceof z.ZodError ? error.issues[0] : undefined;
-    const reason = issue ? `${issue.path.join('.')}: ${issue.message}` : 'it is not JSON';
-    throw new DrvsError('InvalidInput', `the image's ${name} is invalid (${reason})`, {
+    const reason = issue ? `${issue.path.join('.')}: ${issue.message}` : msg`it is not JSON`;
+    throw new DrvsError('InvalidInput', msg`the image's ${name} is invalid (${reason})`, {
       hint: 'Save the image again, in the OCI or Docker format.',
     });
   }
@@ -37,14 +37,14 @@ export function parseDocument<T>(schema: z.ZodType<T>, text: string, name: strin
 export const otherPlatform = (found: string): DrvsError =>
   new DrvsError(
     'InvalidInput',
-    `the image is for ${found.slice(0, 200)}, but the node is linux/${ARCHITECTURE}`,
+    msg`the image is for ${found.slice(0, 200)}, but the node is linux/${ARCHITECTURE}`,
     {
-      hint: `Use an image for linux/${ARCHITECTURE}.`,
+      hint: msg`Use an image for linux/${ARCHITECTURE}.`,
     },
   );
 
 export const notOneImage = (count: number): DrvsError =>
-  new DrvsError('InvalidInput', `the archive holds ${count} images`, {
+  new DrvsError('InvalidInput', msg`the archive holds ${count} images`, {
     hint: 'Save exactly one image in it.',
   });
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { chown, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { DrvsError, type ImageSource } from '@drvs/contracts';
+import { DrvsError, type ImageSource, msg } from '@drvs/contracts';
 import { program } from '../programs.js';
 import { startChild } from './child.js';
 import { refusal, tooLarge } from './converter/budget.js';
@@ -39,7 +39,7 @@ export async function pull(source: ImageSource & { kind: 'pull' }, job: ImageJob
   const bytes = layers.reduce((sum, { size }) => sum + size, 0);
   if (bytes > job.maxBytes) throw tooLarge(job.maxBytes);
   await job.log(
-    `pulling ${repository}@${digest}: ${layers.length} layers, ${Math.ceil(bytes / 2 ** 20)} MiB`,
+    msg`pulling ${repository}@${digest}: ${layers.length} layers, ${Math.ceil(bytes / 2 ** 20)} MiB`,
   );
   // By digest, so that skopeo gets the manifest that was checked.
   const copy = [
@@ -86,7 +86,7 @@ async function runSkopeo(
     signal.throwIfAborted();
     const { message } = error as Error;
     const reason = /msg="(.*)"\s*$/.exec(message)?.[1]?.replaceAll('\\"', '"') ?? message;
-    throw new DrvsError('NotFound', `${reference} cannot be pulled: ${reason}`, {
+    throw new DrvsError('NotFound', msg`${reference} cannot be pulled: ${reason}`, {
       hint: 'Check the reference, and that the nodes reach the registry. If it needs a login, save the image and import it.',
     });
   }

@@ -1,6 +1,6 @@
 /** The way out of a slice's namespace: slirp4netns turns packets into ordinary sockets of the host, which forwards nothing. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { program } from '../programs.js';
 import { TASK_MTU, UPLINK, UPLINK_ADDRESS, UPLINK_GATEWAY, UPLINK_NETWORK } from './addresses.js';
 import type { Daemon } from './daemon.js';
@@ -38,8 +38,8 @@ export async function requireUplink(): Promise<void> {
     await program('slirp4netns');
     lastFailure = null;
   } catch (cause) {
-    const message = `outbound access is unavailable: ${(cause as Error).message}`;
-    lastFailure = { message, atMs: performance.now() };
+    const message = msg`outbound access is unavailable: ${(cause as Error).message}`;
+    lastFailure = { message: String(message), atMs: performance.now() };
     throw new DrvsError('StateConflict', message, {
       hint: 'Install slirp4netns on the node, or withdraw the outbound grants of the DRVM and its department.',
       cause,

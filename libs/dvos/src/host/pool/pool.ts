@@ -228,7 +228,7 @@ export class Pool {
       isFresh || (storage === undefined && seen === null),
     );
     if (code === MISSING) throw this.#lost(claim, poolId, seen);
-    if (code !== 0) throw this.#failed(`the folder of ${claim.drvmName} cannot be prepared`, error);
+    if (code !== 0) throw this.#failed(msg`the folder of ${claim.drvmName} cannot be prepared`, error);
     if (seen?.poolId !== poolId || seen.lineage !== lineage)
       record.write(JSON.stringify({ poolId, lineage }));
     this.#limits.delete(drvmId);
@@ -256,7 +256,7 @@ export class Pool {
   async measure(): Promise<{ usedBytes: number; freeBytes: number }> {
     await this.ensureUsable();
     const { code, output, error } = await this.#run(MEASURE);
-    if (code !== 0) throw this.#failed('the used space cannot be read', error);
+    if (code !== 0) throw this.#failed(msg`the used space cannot be read`, error);
     const [blocks = 0, unused = 0, available = 0, blockBytes = 0] = output.split(' ').map(Number);
     return { usedBytes: (blocks - unused) * blockBytes, freeBytes: available * blockBytes };
   }
@@ -296,7 +296,7 @@ export class Pool {
     await this.setLimit(claim, 1);
     const args = [`drvms/${drvmId}/state/import/${session}`, this.#quotaOf(claim), String(uid)];
     const { code, error } = await this.#run(SET_STAGING_LIMIT, this.quotaCommand, ...args);
-    if (code !== 0) throw this.#failed('the folder of the restore cannot be given a quota', error);
+    if (code !== 0) throw this.#failed(msg`the folder of the restore cannot be given a quota`, error);
   }
 
   /** In bytes. */
@@ -326,7 +326,8 @@ export class Pool {
   async deleteFolder(drvmId: string): Promise<boolean> {
     await this.check();
     const { code, error } = await this.#run(DISCARD, checkDrvmId(drvmId), randomUUID());
-    if (code !== 0 && code !== MISSING) throw this.#failed('the folder of the DRVM cannot be deleted', error);
+    if (code !== 0 && code !== MISSING)
+      throw this.#failed(msg`the folder of the DRVM cannot be deleted`, error);
     this.#limits.delete(drvmId);
     this.#restoring.delete(drvmId);
     this.#trash = 'unknown';
@@ -377,19 +378,19 @@ export class Pool {
 
   #lost({ drvmId, drvmName }: PoolClaim, poolId: string, seen: Seen | null): DrvsError {
     const other =
-      seen && seen.poolId !== poolId ? `: it is pool ${poolId}, not ${seen.poolId} as before` : '';
+      seen && seen.poolId !== poolId ? msg`: it is pool ${poolId}, not ${seen.poolId} as before` : '';
     return new DrvsError(
       'StorageLost',
-      `the storage pool ${this.path} has no folder drvms/${drvmId}/home with the files of ${drvmName}${other}`,
+      msg`the storage pool ${this.path} has no folder drvms/${drvmId}/home with the files of ${drvmName}${other}`,
       { hint: 'Mount the right pool, or bring the folder back.' },
     );
   }
 
-  #failed(what: string, reason: string): DrvsError {
+  #failed(what: Localizable, reason: string): DrvsError {
     const isFull = /No space left|quota exceeded/i.test(reason);
     return new DrvsError(
       isFull ? 'InsufficientResources' : 'StateConflict',
-      `${what} in the storage pool ${this.path}: ${reason}`,
+      msg`${what} in the storage pool ${this.path}: ${reason}`,
       { hint: isFull ? 'Free space in the pool.' : 'Mount it writable, and without squashing root.' },
     );
   }

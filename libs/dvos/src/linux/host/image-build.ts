@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { DrvsError, hostUidOf, taskAddress } from '@drvs/contracts';
+import { DrvsError, hostUidOf, msg, taskAddress } from '@drvs/contracts';
 import { SYSTEM_PATH, startChild } from '../../host/images/child.js';
 import { requireWithin, watched } from '../../host/images/disk-watch.js';
 import { type ImageJob, type ImageRecipe, linesOf, printable } from '../../host/images/image-job.js';
@@ -112,9 +112,9 @@ class BuildContainer {
     if (failure) {
       const reason =
         group.usage().memoryKills > 0
-          ? `it needs more than ${this.memoryMiB} MiB of memory (the setting images.buildMemoryMiB)`
-          : `${failure.message.replace(/^setpriv ended with /, '')}${last && `, after: ${last}`}`;
-      throw new DrvsError('InvalidInput', `command ${step} of the build failed: ${reason}`, {
+          ? msg`it needs more than ${this.memoryMiB} MiB of memory (the setting images.buildMemoryMiB)`
+          : msg`${failure.message.replace(/^setpriv ended with /, '')}${last && msg`, after: ${last}`}`;
+      throw new DrvsError('InvalidInput', msg`command ${step} of the build failed: ${reason}`, {
         hint: 'Nothing was stored. Commands run in /bin/sh of the base, and have no network without --network-of.',
       });
     }
@@ -148,6 +148,6 @@ class BuildContainer {
 
   async #log(line: string): Promise<void> {
     if (++this.#lines < MAX_LOG_LINES) await this.job.log(`| ${line}`);
-    else if (this.#lines === MAX_LOG_LINES) await this.job.log('| (further output is left out)');
+    else if (this.#lines === MAX_LOG_LINES) await this.job.log(msg`| (further output is left out)`);
   }
 }

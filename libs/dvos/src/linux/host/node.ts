@@ -1,6 +1,6 @@
 /** What the slices of a node share. Nothing is fetched or created before the first one starts. */
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
 import { reasonOf } from '@drvs/drvmm-core/host';
 import type { NodeResources } from '../../host/node-resources.js';
 import { program } from '../../host/programs.js';
@@ -40,7 +40,7 @@ export async function fetchSources(
   { linux }: ContainerSpec,
 ): Promise<Omit<MountSources, 'poolFolder'>> {
   const [missing] = missingSupport(node.hierarchies, node);
-  if (missing) throw new DrvsError('StateConflict', `this node cannot run linux DRVMs: ${missing}`);
+  if (missing) throw new DrvsError('StateConflict', msg`this node cannot run linux DRVMs: ${missing}`);
   const [programs, image] = await Promise.all([
     initProgramFolder(),
     linux?.image ? node.images.rootOf(linux.image) : null,
@@ -62,7 +62,7 @@ export async function fetchPrograms(): Promise<void> {
   ]);
   await sftpServerFiles();
   await fetchCriu().catch((error: unknown) => {
-    throw new DrvsError('StateConflict', `CRIU cannot be fetched: ${reasonOf(error)}`, {
+    throw new DrvsError('StateConflict', msg`CRIU cannot be fetched: ${reasonOf(error)}`, {
       hint: 'Run this on Debian with a mirror, for instance in a container.',
     });
   });

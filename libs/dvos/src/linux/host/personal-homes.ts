@@ -8,7 +8,7 @@
  */
 
 import { basename, relative } from 'node:path';
-import { DrvsError, HomeMeasurement, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
+import { DrvsError, HomeMeasurement, msg, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
 import { execute } from '../../host/programs.js';
 import { CONVERSION_JOURNAL, FORMER_STAGING } from '../../supervisor/files/home-conversion.js';
 import { HomeServer } from '../../supervisor/host/home-server.js';
@@ -144,7 +144,7 @@ export class PersonalHomes {
     return execute('sh', ['-c', script, 'sh', folder, ...args], options).catch((error: unknown) => {
       throw new DrvsError(
         'StateConflict',
-        `the personal homes in ${folder} are not usable: ${(error as Error).message}`,
+        msg`the personal homes in ${folder} are not usable: ${(error as Error).message}`,
         {
           hint: 'Ask an administrator to check the storage pool.',
         },

@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, rmdirSync, statfsSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError, TaskIdentity } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, TaskIdentity } from '@drvs/contracts';
 import { runOnPool, unlessHung } from '../../host/pool/pool-command.js';
 import { REQUIRE_SPARE } from '../../host/pool/pool-reserve.js';
 import { execute } from '../../host/programs.js';
@@ -69,8 +69,8 @@ export class ScratchDisks {
         Math.ceil((reservation.scratchMiB * MIB * (1 + OVERHEAD.share) + OVERHEAD.bytes) / MIB) * MIB;
       this.#reserve(pid, bytes);
       mkdirSync(point);
-      if (source === 'new') await this.#run('created', CREATE, pid, String(hostUid(this.slice.spec, 0)));
-      else await this.#run('restored', LOAD, pid, this.#copyOf(pid));
+      if (source === 'new') await this.#run(msg`created`, CREATE, pid, String(hostUid(this.slice.spec, 0)));
+      else await this.#run(msg`restored`, LOAD, pid, this.#copyOf(pid));
     }
     return [{ source: point, destination: '/tmp', isWritable: true }];
   }
@@ -78,7 +78,12 @@ export class ScratchDisks {
   /** While the task is held. @param isStored the copy will wait in the pool, so it gets a checksum */
   async saveCopy({ pid, reservation }: TaskIdentity, isStored: boolean): Promise<void> {
     if (reservation?.scratchMiB)
-      await this.#run('copied to the storage pool', isStored ? SAVE_VERIFIED : SAVE, pid, this.#copyOf(pid));
+      await this.#run(
+        msg`copied to the storage pool`,
+        isStored ? SAVE_VERIFIED : SAVE,
+        pid,
+        this.#copyOf(pid),
+      );
   }
 
   async discardCopy(pid: number): Promise<void> {
@@ -134,7 +139,7 @@ export class ScratchDisks {
     if (bytes > freeBytes)
       throw new DrvsError(
         'InsufficientResources',
-        `its scratch disk needs ${mib(bytes)}, and the node has ${mib(Math.max(0, freeBytes))} free`,
+        msg`its scratch disk needs ${mib(bytes)}, and the node has ${mib(Math.max(0, freeBytes))} free`,
         {
           hint: 'Ask for less with --tmp, or wait until other jobs have ended.',
         },
@@ -143,7 +148,7 @@ export class ScratchDisks {
     truncateSync(this.#imageOf(pid), bytes);
   }
 
-  async #run(done: string, script: string, pid: number, ...more: string[]): Promise<void> {
+  async #run(done: Localizable, script: string, pid: number, ...more: string[]): Promise<void> {
     this.#copies++;
     try {
       await execute('sh', ['-c', script, 'sh', this.#imageOf(pid), this.#pointOf(pid), ...more], {
@@ -152,7 +157,7 @@ export class ScratchDisks {
     } catch (error) {
       throw new DrvsError(
         'StateConflict',
-        `its scratch disk cannot be ${done}: ${(error as Error).message}`,
+        msg`its scratch disk cannot be ${done}: ${(error as Error).message}`,
         {
           hint: 'The node needs e2fsprogs and loop devices, and the storage pool needs room for what the job has in /tmp.',
         },

@@ -15,7 +15,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { type Gpu, type GpuFindings } from '../../host/gpu.js';
 import { listNames } from '../../host/sysfs.js';
 import { gpuKeysOf } from '../../supervisor/gpu-keys.js';
@@ -46,7 +46,7 @@ export function attachedGpus(
   return keys.map((key) => {
     const gpu = found?.gpus.find((each) => each.key === key);
     if (gpu) return gpu;
-    throw unusable(key, found?.notes[0]?.toString() ?? 'no CDI file describes it');
+    throw unusable(key, found?.notes[0] ?? msg`no CDI file describes it`);
   });
 }
 
@@ -126,7 +126,7 @@ export function gpuFiles(
         continue;
       }
       if (isOfHost(destination) && !existsSync(destination))
-        throw unusable(key, `the host image has no ${destination} to mount ${source} on`);
+        throw unusable(key, msg`the host image has no ${destination} to mount ${source} on`);
       if (!isOfHost(destination) || source !== containerPath) binds.set(destination, { source, destination });
     }
     for (const { path, target } of [...links, ...mounts.flatMap(libraryLinks)])
@@ -173,7 +173,7 @@ function libraryLinks({ hostPath, containerPath }: Gpu['mounts'][number]): Gpu['
 /** Follows links as a task would, so that a folder of the layer hides none, such as `/lib`, and none leads to the host. */
 export function resolveIn(roots: readonly string[], path: string, links = { left: MAX_LINKS }): string {
   if (path === '/') return path;
-  if (links.left < 0) throw unusable(path, 'the image has a loop of links there');
+  if (links.left < 0) throw unusable(path, msg`the image has a loop of links there`);
   const here = join(resolveIn(roots, dirname(path), links), basename(path));
   const found = roots
     .map((root) => join(root, here))
@@ -183,7 +183,7 @@ export function resolveIn(roots: readonly string[], path: string, links = { left
   return resolveIn(roots, resolve(dirname(here), readlinkSync(found)), links);
 }
 
-const unusable = (what: string, cause: string): DrvsError =>
-  new DrvsError('StateConflict', `the node cannot give ${what} to tasks: ${cause}`, {
+const unusable = (what: string, cause: Localizable): DrvsError =>
+  new DrvsError('StateConflict', msg`the node cannot give ${what} to tasks: ${cause}`, {
     hint: 'Fix its CDI file, or detach the GPU with `drvs drvm detach`.',
   });

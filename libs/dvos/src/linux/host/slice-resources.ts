@@ -11,7 +11,7 @@
 
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type ContainerSpec, DrvsError, type GivenDevice, type SliceLayout } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type GivenDevice, msg, type SliceLayout } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { EnvironmentStore } from '../../host/environments/environment-store.js';
@@ -291,7 +291,7 @@ export class SliceResources {
   }
 
   #notOpen(): DrvsError {
-    return new DrvsError('StateConflict', `the slice of DRVM ${this.drvmId} is not open on this node`, {
+    return new DrvsError('StateConflict', msg`the slice of DRVM ${this.drvmId} is not open on this node`, {
       hint: 'Its supervisor is starting or stopping. Try again in a few seconds.',
     });
   }

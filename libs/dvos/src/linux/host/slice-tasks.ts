@@ -333,10 +333,10 @@ export class SliceTasks {
 
   #requireRoom({ slot }: TaskIdentity): void {
     if (this.#tasks.size >= MAX_TASKS) {
-      throw new DrvsError('InsufficientResources', `this slice already has ${MAX_TASKS} tasks`);
+      throw new DrvsError('InsufficientResources', msg`this slice already has ${MAX_TASKS} tasks`);
     }
     const other = this.all.find(({ identity }) => identity.slot === slot);
-    if (other) throw new DrvsError('StateConflict', `slot ${slot} belongs to task ${other.identity.pid}`);
+    if (other) throw new DrvsError('StateConflict', msg`slot ${slot} belongs to task ${other.identity.pid}`);
   }
 
   #add(identity: TaskIdentity, parentGroups: readonly string[], replacedMiB?: number): Task {

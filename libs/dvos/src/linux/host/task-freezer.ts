@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { execute } from '../../host/programs.js';
 import { hostProgramFolder } from '../../supervisor/host/init-program.js';
@@ -58,7 +58,7 @@ export async function freeze(pid: number, folders: readonly string[]): Promise<v
   const freezer = freezerOf(folders);
   if (freezer === undefined) {
     if (folders.every((folder) => read(join(folder, 'cgroup.procs')) === '')) return;
-    throw new DrvsError('StateConflict', `task ${pid} cannot be frozen: its host has no cgroup freezer`, {
+    throw new DrvsError('StateConflict', msg`task ${pid} cannot be frozen: its host has no cgroup freezer`, {
       hint: 'Mount the freezer hierarchy on that host, or use cgroup v2.',
     });
   }
@@ -66,7 +66,7 @@ export async function freeze(pid: number, folders: readonly string[]): Promise<v
   writeFileSync(join(folder, control), on);
   const isFrozen = (): boolean => !existsSync(folder) || frozen.test(read(join(folder, state)));
   if (await poll(isFrozen, { timeoutMs: FREEZE_TIMEOUT_MS, intervalMs: POLL_MS })) return;
-  throw new DrvsError('Timeout', `task ${pid} cannot be frozen: it is blocked in its host's kernel`, {
+  throw new DrvsError('Timeout', msg`task ${pid} cannot be frozen: it is blocked in its host's kernel`, {
     hint: 'Check the storage pool, then try again.',
   });
 }

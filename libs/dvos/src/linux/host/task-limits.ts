@@ -175,7 +175,7 @@ export class TaskLimits {
     if (leftMiB < MIN_TASK_MEMORY_MIB) {
       throw new DrvsError(
         'InsufficientResources',
-        `the tasks on this node use all of their ${this.#memoryMiB} MiB`,
+        msg`the tasks on this node use all of their ${this.#memoryMiB} MiB`,
         {
           hint: 'Stop a task, or give the DRVM more memory with `drvs drvm resize`.',
         },
@@ -294,7 +294,7 @@ function requireFit(neededMiB: number, memoryMiB: number, headroomMiB: number): 
   if (usedMiB <= 0 || usedMiB + headroomMiB <= memoryMiB) return;
   throw new DrvsError(
     'StateConflict',
-    `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB, which is too little`,
+    msg`the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB, which is too little`,
     {
       hint: 'Stop some tasks or move them to another node, then shrink it.',
       details: { class: 'memoryMiB', used: usedMiB, wanted: memoryMiB },

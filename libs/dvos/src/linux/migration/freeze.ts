@@ -2,7 +2,7 @@
  * A file lock cannot pass from one node to another: the source frees it, and the target takes it. In between, the tasks that
  * could take it are frozen, and their people start no task and write no file through the API.
  */
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -68,7 +68,7 @@ export class Freeze {
     if (!(await this.#changes.within(TIMEOUT_MS, haveEnded, signal)))
       throw cannotFreeze('a task is still starting, or a file is being written');
     const silent = this.nodesOf(scope).find((index) => !peers.isUp(index));
-    if (silent !== undefined) throw cannotFreeze(peers.unreachable(silent).message);
+    if (silent !== undefined) throw cannotFreeze(peers.unreachable(silent).texts.message);
   }
 
   /** The task must be alone in `scope` (turns.ts). Call `end` also if this fails. */
@@ -81,7 +81,7 @@ export class Freeze {
     const freezing = frozen.indexes.map((index) =>
       callPeer(peers, index, 'slice.freeze', { except: pid, ...scope }, { timeoutMs: TIMEOUT_MS }).catch(
         (error: unknown) => {
-          throw cannotFreeze(`on ${peers.nameOf(index)}, ${DrvsError.from(error).message}`);
+          throw cannotFreeze(msg`on ${peers.nameOf(index)}, ${DrvsError.from(error).texts.message}`);
         },
       ),
     );
@@ -105,7 +105,7 @@ export class Freeze {
   }
 }
 
-const cannotFreeze = (why: string): DrvsError =>
+const cannotFreeze = (why: Localizable): DrvsError =>
   new DrvsError(
     'MigrationFailed',
     msg`it holds a file lock, and the other tasks could not be frozen: ${why}`,

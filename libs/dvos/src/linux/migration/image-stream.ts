@@ -6,7 +6,14 @@
 import { createCipheriv } from 'node:crypto';
 import { closeSync, existsSync, openSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg, SENT_FILE } from '@drvs/contracts';
+import {
+  CheckpointFile,
+  DrvsError,
+  LARGE_PROCESS_BYTES,
+  type Localizable,
+  msg,
+  SENT_FILE,
+} from '@drvs/contracts';
 import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
@@ -112,7 +119,7 @@ export class ImageReceiver implements Disposable {
     const file = this.#files.get(name) ?? { written: 0, allocated: 0 };
     const end = offset + body.length;
     if (offset !== file.written || end > bytes || body.length === 0)
-      throw malformed(`${name} is out of order`);
+      throw malformed(msg`${name} is out of order`);
     if (end > file.allocated) file.allocated = await this.allocate({ name, bytes });
     if (this.#open?.name !== name) {
       this[Symbol.dispose]();
@@ -121,7 +128,7 @@ export class ImageReceiver implements Disposable {
     for (let done = 0; done < body.length;) {
       done += writeSync(this.#open.fd, body, done, body.length - done, offset + done);
     }
-    if (gmac(body) !== checksum) throw malformed(`${name} has a wrong checksum`);
+    if (gmac(body) !== checksum) throw malformed(msg`${name} has a wrong checksum`);
     file.written = end;
     this.#files.set(name, file);
   }
@@ -133,10 +140,10 @@ export class ImageReceiver implements Disposable {
     for (const file of files) {
       unlisted.delete(file.name);
       if ((this.#files.get(file.name)?.written ?? 0) !== file.bytes)
-        throw malformed(`${file.name} is incomplete`);
+        throw malformed(msg`${file.name} is incomplete`);
       if (file.bytes === 0) await this.allocate(file);
     }
-    if (unlisted.size > 0) throw malformed('a file is not in its list');
+    if (unlisted.size > 0) throw malformed(msg`a file is not in its list`);
     return files;
   }
 
@@ -146,11 +153,11 @@ export class ImageReceiver implements Disposable {
   }
 }
 
-const malformed = (why: string): DrvsError =>
+const malformed = (why: Localizable): DrvsError =>
   new DrvsError('MigrationFailed', msg`the source sent a malformed checkpoint: ${why}`);
 
 function parse<T>(schema: z.ZodType<T>, value: unknown): T {
   const parsed = schema.safeParse(value);
-  if (!parsed.success) throw malformed('a name or size is not valid');
+  if (!parsed.success) throw malformed(msg`a name or size is not valid`);
   return parsed.data;
 }

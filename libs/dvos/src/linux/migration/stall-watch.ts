@@ -61,10 +61,10 @@ function stalled(nodes: readonly WatchedNode[], reports: readonly (CheckpointPro
   const where = (step: string | undefined) => nodes.find((_, at) => reports[at]?.step === step)?.name;
   const [silent, restoring, saving] = [where(undefined), where('restore'), where('dump')];
   const cause =
-    (silent && `${silent} or its agent is not responding`) ??
-    (restoring && `CRIU on ${restoring} hangs while restoring it, or waits for one of its file locks`) ??
-    (saving && `CRIU on ${saving} hangs while saving it`) ??
-    `its checkpoint is not arriving on ${nodes.at(-1)!.name}`;
+    (silent && msg`${silent} or its agent is not responding`) ??
+    (restoring && msg`CRIU on ${restoring} hangs while restoring it, or waits for one of its file locks`) ??
+    (saving && msg`CRIU on ${saving} hangs while saving it`) ??
+    msg`its checkpoint is not arriving on ${nodes.at(-1)!.name}`;
   return new DrvsError('Timeout', msg`there was no progress for ${STALL_MS / 1_000} s: ${cause}`, {
     hint: 'Check the storage pool, the network and the agents’ logs, then try again.',
   });

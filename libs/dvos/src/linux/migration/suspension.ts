@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   DrvsError,
   joinMessages,
+  type Localizable,
   msg,
   type ResumeRefusal,
   type SuspendParams,
@@ -104,9 +105,9 @@ export class Suspension {
   }
 
   /** Why the DRVM is not ready. */
-  get trouble(): string | null {
+  get trouble(): Localizable | null {
     if (this.deps.isStorageOnly || this.result !== null || this.#suspending !== null) return null;
-    return this.#waiting.length > 0 || this.#resuming ? (this.refusal?.message ?? RESUMING) : null;
+    return this.#waiting.length > 0 || this.#resuming ? (this.refusal?.texts.message ?? RESUMING) : null;
   }
 
   /** The primary stops. A suspension that is under way fails; checkpoints that wait stay. */

@@ -22,7 +22,7 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 export const PERMISSION_DENIED = 'permission-denied';
-export const MORE_DISK_HINT = 'Remove files, or give the DRVM more disk (`drvs drvm resize`).';
+export const MORE_DISK_HINT = msg`Remove files, or give the DRVM more disk (\`drvs drvm resize\`).`;
 
 /** An error of the host's file system in the user's terms. @param done as in "could not be written" */
 export function fileError(error: unknown, pool: string, path: string, done: string): DrvsError {

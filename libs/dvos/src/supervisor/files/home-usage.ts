@@ -1,5 +1,5 @@
 /** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
-import { AccountDisk, DeletedFile, DrvsError, HomeMeasurement, Localizable, msg } from '@drvs/contracts';
+import { AccountDisk, DeletedFile, DrvsError, HomeMeasurement, type Localizable, msg } from '@drvs/contracts';
 import { Deadline, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { POOL_TIMEOUT_MS, unlessHung } from '../../host/pool/pool-command.js';
@@ -87,11 +87,13 @@ export class HomeUsage {
     return this.hasQuota && this.#outputBytes <= MAX_OUTPUT_BESIDE_QUOTA;
   }
 
-  get trouble(): string | null {
+  get trouble(): Localizable | null {
     if (!this.#isWatching || this.usedBytes < this.limitBytes) return null;
     const causes = this.#limits?.causes.join(', ');
-    if (causes) return `${this.#describe()}: uploads and new tasks are refused for ${causes}`;
-    return `${this.#describe()}: ${this.isLeftToQuota && !this.#limits ? 'writes fail' : 'uploads and new tasks are refused'}`;
+    if (causes) return msg`${this.#describe()}: uploads and new tasks are refused for ${causes}`;
+    return this.isLeftToQuota && !this.#limits
+      ? msg`${this.#describe()}: writes fail`
+      : msg`${this.#describe()}: uploads and new tasks are refused`;
   }
 
   /** Undefined until it has been measured. */
@@ -222,10 +224,10 @@ export class HomeUsage {
       .catch(logFailure('measuring the files of people'));
   }
 
-  #describe(): string {
+  #describe(): Localizable {
     const [used, limit] = [this.usedBytes, this.limitBytes].map((bytes) => Math.round(bytes / MIB));
     const output = Math.round(this.#outputBytes / MIB);
-    if (output === 0) return `/home uses ${used} of its ${limit} MiB`;
-    return `/home uses ${used} of its ${limit} MiB, with ${output} MiB of output that \`drvs output --delete\` removes`;
+    if (output === 0) return msg`/home uses ${used} of its ${limit} MiB`;
+    return msg`/home uses ${used} of its ${limit} MiB, with ${output} MiB of output that \`drvs output --delete\` removes`;
   }
 }

@@ -13,6 +13,7 @@ import {
   hostUidOf,
   LinuxServices,
   type LinuxSpec,
+  type Localizable,
   msg,
   RpcContext,
   TASK_UID,
@@ -119,7 +120,7 @@ export class PoolFiles {
   }
 
   /** Why the slice is degraded. */
-  troubles(): (string | null)[] {
+  troubles(): (Localizable | null)[] {
     return [this.#access.trouble, this.#usage.trouble];
   }
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { chmod, cp, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
 import { packagedCopyOf } from '../../host/program-generations.js';
 import { execute, program } from '../../host/programs.js';
@@ -174,10 +174,14 @@ async function compile(target: string, args: string[]): Promise<void> {
   try {
     await execute(compiler, [...FLAGS, '-o', target, ...args], { timeoutMs: COMPILE_TIMEOUT_MS });
   } catch (error) {
-    throw new DrvsError('StateConflict', `this node cannot compile ${basename(target)}: ${reasonOf(error)}`, {
-      hint: 'Install a C compiler with the static C library (on Debian: gcc and libc6-dev), then try again.',
-      cause: error,
-    });
+    throw new DrvsError(
+      'StateConflict',
+      msg`this node cannot compile ${basename(target)}: ${reasonOf(error)}`,
+      {
+        hint: 'Install a C compiler with the static C library (on Debian: gcc and libc6-dev), then try again.',
+        cause: error,
+      },
+    );
   }
   await chmod(target, 0o755);
 }

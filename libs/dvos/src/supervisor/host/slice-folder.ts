@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { execute } from '../../host/programs.js';
 
 /**
@@ -75,7 +75,7 @@ export function takeOverFolder(path: string, gid: number): void {
     const [opened, named] = [fstatSync(fd), lstatSync(path)];
     if (opened.ino !== named.ino || opened.dev !== named.dev) throw new Error('it was replaced');
   } catch (error) {
-    throw new DrvsError('InvalidInput', `${path} is not a usable folder: ${(error as Error).message}`);
+    throw new DrvsError('InvalidInput', msg`${path} is not a usable folder: ${(error as Error).message}`);
   } finally {
     if (fd !== undefined) closeSync(fd);
   }

@@ -78,7 +78,7 @@ export class TaskPorts {
         refusal = error;
       }
     }
-    const who = pid === undefined ? 'no task listens' : `task ${pid} does not listen`;
+    const who = pid === undefined ? msg`no task listens` : msg`task ${pid} does not listen`;
     throw (
       refusal ??
       new DrvsError('NotFound', msg`${who} on port ${port}`, {

@@ -135,7 +135,7 @@ function transfer(
     if (OVER.includes(status) || last.deadline.hasPassed)
       throw new DrvsError(
         'StateConflict',
-        msg`QEMU reports: ${cause ?? 'the transfer has failed or stalled'}`,
+        msg`QEMU reports: ${cause ?? msg`the transfer has failed or stalled`}`,
       );
     if (stoppedAtMs === undefined && (rounds > MAX_ROUNDS || bytes > MAX_TIMES_SENT * total)) {
       stoppedAtMs = performance.now();

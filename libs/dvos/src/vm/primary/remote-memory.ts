@@ -154,7 +154,7 @@ export async function settleMirror(guests: Guests, { instance, qmp }: Guest): Pr
   await qmp.removeJob('mirror');
   const [used, other] = await qmp.removeNodes(from, to.name);
   if (other !== undefined)
-    throw new DrvsError('StateConflict', msg`QEMU reports: ${'the mirror is still in use'}`);
+    throw new DrvsError('StateConflict', msg`QEMU reports: ${msg`the mirror is still in use`}`);
   for (const share of instance.shares)
     share.copies = share.copies.map((copy) => (copy.name === from && used === to.name ? to : copy));
   instance.mirror = undefined;

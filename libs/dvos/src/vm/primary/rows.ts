@@ -103,10 +103,10 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
 }
 
 /** Why the DRVM is degraded or not ready. */
-export function troublesOf(guests: Guests): string[] {
+export function troublesOf(guests: Guests): Localizable[] {
   if (guests.isHeld) return [];
   const troubles = guests.all.flatMap((guest) =>
-    troubleOf(guest) ? `${guest.name}: ${troubleOf(guest)}` : [],
+    troubleOf(guest) ? msg`${guest.name}: ${troubleOf(guest)}` : [],
   );
   return troubles.length > 0 || guests.isReady ? troubles : ['its guests are starting'];
 }

@@ -39,7 +39,7 @@ test('plans move no guest under KVM between Intel and AMD', () => {
   const [intel, amd] = ['GenuineIntel', 'AuthenticAMD'].map((vendor) => ({
     guests: { hasKvm: true, vendor },
   }));
-  expect([guestCpuMismatch(intel, intel), guestCpuMismatch(intel, amd)]).toEqual([
+  expect([guestCpuMismatch(intel, intel), String(guestCpuMismatch(intel, amd))]).toEqual([
     null,
     expect.stringContaining('AuthenticAMD'),
   ]);

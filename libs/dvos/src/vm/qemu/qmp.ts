@@ -77,7 +77,7 @@ export class Qmp {
     const { error } = await this.until<Partial<QemuJob>>(async () => {
       const job = await this.#job(id, timeoutMs);
       if (job === undefined)
-        throw new DrvsError('StateConflict', msg`QEMU reports: ${'the job was cancelled'}`);
+        throw new DrvsError('StateConflict', msg`QEMU reports: ${msg`the job was cancelled`}`);
       if (job.status === 'ready' && !isCompleting) await this.call('job-complete', { id });
       isCompleting ||= job.status === 'ready';
       return job.status === 'concluded' && job;

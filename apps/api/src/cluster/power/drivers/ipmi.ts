@@ -1,4 +1,4 @@
-import { msg } from '@drvs/contracts';
+import { type Localizable, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, unread } from './power-driver.js';
 import { type ProgramOutcome, runProgram } from './run-program.js';
@@ -84,17 +84,17 @@ async function watts(
   return read === undefined ? null : Number(read);
 }
 
-const powerOf = ({ stdout }: ProgramOutcome): string | undefined =>
+const powerOf = ({ stdout }: ProgramOutcome): Localizable | undefined =>
   /power is (on|off)/i.exec(stdout)?.[1]?.toLowerCase();
 
-const wordsOf = ({ failure, stderr, stdout, code }: ProgramOutcome): string =>
-  failure ?? ((stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 300) || `exit code ${code}`);
+const wordsOf = ({ failure, stderr, stdout, code }: ProgramOutcome): Localizable =>
+  failure ?? ((stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 300) || msg`exit code ${code}`);
 
-function hintFor({ failure, stderr }: ProgramOutcome): string {
+function hintFor({ failure, stderr }: ProgramOutcome): Localizable {
   if (failure?.includes('ENOENT'))
-    return 'Install ipmitool where the API runs (Debian: apt-get install ipmitool).';
+    return msg`Install ipmitool where the API runs (Debian: apt-get install ipmitool).`;
   if (/RAKP 2|unauthorized name|HMAC/i.test(stderr))
-    return 'Check the user, the password and the privilege level.';
-  if (/cipher/i.test(stderr)) return 'Try another cipher suite: cipherSuite 3 for old controllers.';
-  return 'Is the management controller reachable from the API, and is IPMI over LAN enabled on it?';
+    return msg`Check the user, the password and the privilege level.`;
+  if (/cipher/i.test(stderr)) return msg`Try another cipher suite: cipherSuite 3 for old controllers.`;
+  return msg`Is the management controller reachable from the API, and is IPMI over LAN enabled on it?`;
 }

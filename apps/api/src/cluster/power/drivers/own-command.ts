@@ -41,7 +41,7 @@ export function ownCommand(
     const { code, failure, stderr, stdout } = await run(argv, signal);
     if (code === 0) return;
     const reported = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 300);
-    const why = failure ?? `exit code ${code}${reported ? `: ${reported}` : ''}`;
+    const why = failure ?? msg`exit code ${code}${reported ? `: ${reported}` : ''}`;
     throw driverFailed(
       'command',
       msg`${what} (${argv[0]}): ${why}`,

@@ -32,6 +32,6 @@ export const unread = (detail: Localizable): PowerReading => ({ power: 'unknown'
 export const driverFailed = (
   driver: PowerDriverName,
   message: Localizable,
-  hint: string,
+  hint: Localizable,
   cause?: unknown,
 ): DrvsError => new DrvsError('PowerFailed', msg`${driver}: ${message}`, { hint, cause });

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { messageOf, msg } from '@drvs/contracts';
+import { type Localizable, messageOf, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, type PowerReading, unread } from './power-driver.js';
 import { type RedfishEndpoint, type RedfishResponse, redfishRequest } from './redfish-client.js';
@@ -164,7 +164,7 @@ class Service {
     for (let attempt = 1; ; attempt++) {
       const response = await this.#send('POST', target, { ResetType: type }, condition);
       if (response.status >= 200 && response.status < 300) return;
-      const refusal = refused(response, `Reset ${type}`);
+      const refusal = refused(response, msg`Reset ${type}`);
       system = await this.#system().catch(() => Promise.reject(refusal));
       if (REACHED[wish].includes(system.body.PowerState)) return;
       // iDRAC 10 refuses any If-Match on an action: only a service that asks for a precondition gets one.
@@ -290,7 +290,7 @@ function samePlace(value: unknown): string | null {
   return path.startsWith('/') && !path.startsWith('//') ? path : null;
 }
 
-function refused({ status, body }: RedfishResponse, what: string): Error {
+function refused({ status, body }: RedfishResponse, what: Localizable): Error {
   const error = body.error as Resource | undefined;
   const more = (error?.['@Message.ExtendedInfo'] ?? []) as Resource[];
   // iLO sends a message's id and arguments without its text.

@@ -12,6 +12,7 @@ import {
   RestoreBackupMutation,
   VerifyBackupMutation,
 } from '@/graphql/backups';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
@@ -138,6 +139,7 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
   const t = useTranslations('backups');
   const moment = useMoment();
   const { bytes } = useAmounts();
+  const translate = useErrorText();
   const { drvm, tenant, createdAt, files, jobs, readBytes, state, damage, isForeign, isScheduled } = backup;
   const name = drvm ?? t('controlPlane');
   const actions: Action[] = drvm ? ['restore', 'restoreAsNew', 'verify', 'delete'] : ['verify', 'delete'];
@@ -167,7 +169,7 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
       <td>
         <Tag color={COLORS[state] ?? 'gray'}>{t(`states.${state}`)}</Tag>
         <Detail maw={320} style={{ overflowWrap: 'anywhere' }}>
-          {damage}
+          {damage && translate(damage)}
         </Detail>
       </td>
       {onAction && (

@@ -12,7 +12,7 @@ import { jobHref } from '@/parts/links';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
-import { Note } from '@/parts/small';
+import { Detail, Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -23,6 +23,7 @@ const BADGES: Record<string, 'pending' | 'stopped'> = { PENDING: 'pending', STOP
 /** The jobs that run or wait, in all DRVMs that the viewer may see. */
 export function JobsScreen(): ReactNode {
   const t = useTranslations('allJobs');
+  const tReasons = useTranslations('jobs.reasons');
   const { duration } = useAmounts();
   const { after, buttons } = useCursorPages();
   const { data, error, refresh } = usePolledQuery(
@@ -61,7 +62,10 @@ export function JobsScreen(): ReactNode {
                     </th>
                     <td>{job.user}</td>
                     <td>
-                      <StateBadge state={BADGES[job.state] ?? 'running'} /> {job.reason}
+                      <StateBadge state={BADGES[job.state] ?? 'running'} />
+                      {job.reason && (
+                        <Detail>{tReasons.has(job.reason) ? tReasons(job.reason) : job.reason}</Detail>
+                      )}
                     </td>
                     <td className="numeric">
                       {job.state === 'PENDING' ? '–' : duration(job.elapsedSeconds * 1_000)}

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 
 export interface Limits {
   maxBytes: number;
@@ -6,16 +6,16 @@ export interface Limits {
 }
 
 export const tooLarge = (maxBytes: number): DrvsError =>
-  new DrvsError('PayloadTooLarge', `the image needs more than ${Math.floor(maxBytes / 2 ** 20)} MiB`, {
+  new DrvsError('PayloadTooLarge', msg`the image needs more than ${Math.floor(maxBytes / 2 ** 20)} MiB`, {
     hint: 'Make it smaller. Files that a later layer deletes count too.',
     details: { maxBytes },
   });
 
-export const refusal = (message: string, hint = 'Fix the image, and import it again.'): DrvsError =>
+export const refusal = (message: Localizable, hint = 'Fix the image, and import it again.'): DrvsError =>
   new DrvsError('InvalidInput', message, { hint });
 
 export const damaged = (reason: string): DrvsError =>
-  refusal(`the archive is truncated or damaged: ${reason}`, 'Create or download it again.');
+  refusal(msg`the archive is truncated or damaged: ${reason}`, 'Create or download it again.');
 
 /** A name from an archive, safe to show in a message. */
 export const shown = (name: string): string => JSON.stringify(name.slice(0, 200));
@@ -39,7 +39,7 @@ export class Budget {
 
   addFile(): void {
     if (++this.#files <= this.limits.maxFiles) return;
-    throw new DrvsError('PayloadTooLarge', `the image has more than ${this.limits.maxFiles} files`, {
+    throw new DrvsError('PayloadTooLarge', msg`the image has more than ${this.limits.maxFiles} files`, {
       hint: 'Remove files that programs do not need.',
     });
   }

@@ -1,6 +1,6 @@
 /** The DRVM's key in its pool folder, which signs its checkpoints. */
 
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { type NodeProfile, nodeProfile } from './task-profile.js';
@@ -32,7 +32,7 @@ export class CheckpointKey {
     if (!/^[0-9a-f]{64}$/.test(output)) {
       throw new DrvsError(
         'StateConflict',
-        `${poolFolder}/checkpoint.key is not usable: ${error || 'it is damaged'}`,
+        msg`${poolFolder}/checkpoint.key is not usable: ${error || msg`it is damaged`}`,
         {
           hint: 'Check the storage pool. If the file is removed, a new key is made and older checkpoints become invalid.',
         },

@@ -16,7 +16,14 @@ import {
 } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, MAX_TASKS, STATE_FILE } from '@drvs/contracts';
+import {
+  type CheckpointFile,
+  DrvsError,
+  LARGE_PROCESS_BYTES,
+  MAX_TASKS,
+  msg,
+  STATE_FILE,
+} from '@drvs/contracts';
 import { CheckpointFolder, type StoredPages } from './checkpoint-folder.js';
 import { kibibytes } from './proc-fields.js';
 
@@ -71,14 +78,14 @@ export class CheckpointStore {
     const folder = this.folder(id);
     if (this.#isOurs() && folder.exists) return folder;
     if (this.ids.length >= MAX_CHECKPOINTS) {
-      throw new DrvsError('TooManyRequests', `the slice is saving or restoring ${MAX_CHECKPOINTS} tasks`, {
+      throw new DrvsError('TooManyRequests', msg`the slice is saving or restoring ${MAX_CHECKPOINTS} tasks`, {
         hint: 'Try again when some have finished.',
       });
     }
     this.requireRoom(id, expectedBytes);
     if (!existsSync(this.path)) mkdirSync(this.path, { mode: 0o700 });
     if (!this.#isOurs())
-      throw new DrvsError('StateConflict', `${this.path} belongs to another user of the host`);
+      throw new DrvsError('StateConflict', msg`${this.path} belongs to another user of the host`);
     chownSync(this.path, 0, this.slice().supervisorUid);
     chmodSync(this.path, 0o710);
     folder.create();
@@ -106,7 +113,7 @@ export class CheckpointStore {
     if (moreBytes <= room) return;
     throw new DrvsError(
       'InsufficientResources',
-      `its checkpoint needs ${mib(moreBytes)} more of the host's /dev/shm, and there is room for ${mib(Math.max(0, room))}`,
+      msg`its checkpoint needs ${mib(moreBytes)} more of the host's /dev/shm, and there is room for ${mib(Math.max(0, room))}`,
       {
         hint: 'Move one task at a time, free memory on the host, or enlarge its /dev/shm: `mount -o remount,size=95% /dev/shm`.',
       },
@@ -173,7 +180,7 @@ export class CheckpointStore {
   #countFiles(id: string, added: number): void {
     const count = (this.#fileCounts.get(id) ?? 0) + added;
     if (count > MAX_FILES)
-      throw new DrvsError('PayloadTooLarge', `its checkpoint has more than ${MAX_FILES} files`);
+      throw new DrvsError('PayloadTooLarge', msg`its checkpoint has more than ${MAX_FILES} files`);
     this.#fileCounts.set(id, count);
   }
 

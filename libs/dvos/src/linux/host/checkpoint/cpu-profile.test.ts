@@ -32,7 +32,9 @@ test.each([
   [cpu('avx avx2 adx'), SKYLAKE_DESKTOP, null],
   [cpu('avx avx2 pku'), ZEN4, 'it adds AVX-512'],
 ])('the mismatch of two CPUs (%#)', (source, target, expected) => {
-  expect(cpuMismatch(source, target)).toEqual(expected && expect.stringContaining(expected));
+  expect(cpuMismatch(source, target)?.toString() ?? null).toEqual(
+    expected && expect.stringContaining(expected),
+  );
 });
 
 (process.platform === 'linux' && process.arch === 'x64' ? describe : describe.skip)('this host', () => {

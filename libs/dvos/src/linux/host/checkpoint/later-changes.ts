@@ -23,7 +23,7 @@ const FIND_CHANGE = String.raw`{
 /** Seconds since 1970 by the clock that stamps the pool's files, which may be a file server's. */
 export async function poolTime(poolFolder: string): Promise<string> {
   const { code, output, error } = await unlessHung(poolFolder, runOnPool(READ_CLOCK, poolFolder));
-  if (code !== 0) throw new DrvsError('StateConflict', `the pool's clock cannot be read: ${error}`);
+  if (code !== 0) throw new DrvsError('StateConflict', msg`the pool's clock cannot be read: ${error}`);
   return output.trim();
 }
 

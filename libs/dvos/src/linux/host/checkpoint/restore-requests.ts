@@ -3,6 +3,7 @@
 import {
   type CheckpointFile,
   DrvsError,
+  msg,
   STREAMED_TO_POOL_FROM_BYTES,
   type TaskIdentity,
   type TaskProfile,
@@ -188,7 +189,7 @@ export class RestoreRequests {
     if (bytes <= free) return;
     throw new DrvsError(
       'InsufficientResources',
-      `it needs ${mib(bytes)} of memory, and the target slice has ${mib(Math.max(0, free))} free`,
+      msg`it needs ${mib(bytes)} of memory, and the target slice has ${mib(Math.max(0, free))} free`,
       { hint: 'Choose another node, or enlarge the slice with `drvs drvm resize`.' },
     );
   }

@@ -274,7 +274,7 @@ export class SaveRequests {
       const folder = path === '/home' ? join(poolFolder, 'home') : path;
       const syncing = runOnPool(SYNC_FOLDER, folder, `${path.replace(/[\\*?[]/g, '\\$&')}/*`, ...pids);
       const { code, error } = await unlessHung(folder, syncing, SYNC_TIMEOUT_MS);
-      if (code !== 0) throw new DrvsError('StateConflict', `${path} cannot be synced: ${error}`);
+      if (code !== 0) throw new DrvsError('StateConflict', msg`${path} cannot be synced: ${error}`);
     }
   }
 }

@@ -18,7 +18,14 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as yieldTurn } from 'node:timers/promises';
-import { CheckpointFile, DrvsError, STATE_FILE, type TaskIdentity } from '@drvs/contracts';
+import {
+  CheckpointFile,
+  DrvsError,
+  type Localizable,
+  msg,
+  STATE_FILE,
+  type TaskIdentity,
+} from '@drvs/contracts';
 import { z } from 'zod';
 
 const CHUNK_BYTES = 1_048_576;
@@ -39,8 +46,8 @@ type Manifest = z.infer<typeof Manifest>;
 
 const macOf = (key: string, manifest: Buffer): Buffer => createHmac('sha256', key).update(manifest).digest();
 
-const damaged = (why: string): DrvsError =>
-  new DrvsError('StorageDamaged', `the checkpoint is damaged: ${why}`);
+const damaged = (why: Localizable): DrvsError =>
+  new DrvsError('StorageDamaged', msg`the checkpoint is damaged: ${why}`);
 
 /** @returns the files that make up the checkpoint */
 export async function packState(folder: string, key: string, task: TaskIdentity): Promise<CheckpointFile[]> {
@@ -70,18 +77,18 @@ export async function unpackState(
   task: TaskIdentity,
   archiveBytes: number,
 ): Promise<void> {
-  if (!existsSync(join(folder, STATE_FILE))) throw damaged('its state is missing');
+  if (!existsSync(join(folder, STATE_FILE))) throw damaged(msg`its state is missing`);
   using archive = open(join(folder, STATE_FILE), 'r');
   const manifest = readManifest(archive.fd, archiveBytes, key);
-  if (manifest.pid !== task.pid || manifest.slot !== task.slot) throw damaged('it is of another task');
+  if (manifest.pid !== task.pid || manifest.slot !== task.slot) throw damaged(msg`it is of another task`);
   for (const { name, bytes } of manifest.pages) {
     const size = statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? -1;
-    if (size < bytes) throw damaged(`${name} is incomplete`);
+    if (size < bytes) throw damaged(msg`${name} is incomplete`);
   }
   let offset = 0;
   for (const { name, bytes, sha256 } of manifest.packed) {
     using file = open(join(folder, name), 'w');
-    if ((await copy(archive.fd, offset, bytes, file.fd)) !== sha256) throw damaged(`${name} has changed`);
+    if ((await copy(archive.fd, offset, bytes, file.fd)) !== sha256) throw damaged(msg`${name} has changed`);
     offset += bytes;
   }
 }
@@ -90,19 +97,19 @@ function readManifest(fd: number, archiveBytes: number, key: string): Manifest {
   const end = archiveBytes - TRAILER_BYTES;
   const trailer = readExactly(fd, end, Buffer.alloc(TRAILER_BYTES));
   const length = trailer.readUInt32BE(MAC_BYTES);
-  if (length > MAX_MANIFEST_BYTES) throw damaged('it has no manifest');
+  if (length > MAX_MANIFEST_BYTES) throw damaged(msg`it has no manifest`);
   const text = readExactly(fd, end - length, Buffer.alloc(length));
   if (!timingSafeEqual(macOf(key, text), trailer.subarray(0, MAC_BYTES))) {
-    throw damaged('no agent of this DRVM has signed it');
+    throw damaged(msg`no agent of this DRVM has signed it`);
   }
   const manifest = Manifest.safeParse(JSON.parse(text.toString()));
-  if (!manifest.success) throw damaged('its format is that of another release');
+  if (!manifest.success) throw damaged(msg`its format is that of another release`);
   return manifest.data;
 }
 
 function readExactly(fd: number, position: number, into: Buffer): Buffer {
   if (position < 0 || readSync(fd, into, 0, into.length, position) < into.length)
-    throw damaged('it is cut short');
+    throw damaged(msg`it is cut short`);
   return into;
 }
 

@@ -7,7 +7,9 @@ import {
   DrvsError,
   HOST_IMAGE,
   LARGE_PROCESS_BYTES,
+  type Localizable,
   MAX_COMPARED_FILES,
+  msg,
   type TaskProfile,
 } from '@drvs/contracts';
 import { hasSoftDirty } from '../../../host/soft-dirty.js';
@@ -95,23 +97,23 @@ export const stateBytesOf = async (pids: readonly number[]): Promise<number> =>
  * @throws DrvsError MigrationFailed, naming the difference
  */
 export async function requireCompatible(task: TaskProfile, node: NodeProfile): Promise<HostFile[]> {
-  const refuse = (message: string, hint: string): never => {
+  const refuse = (message: Localizable, hint: string): never => {
     throw new DrvsError('MigrationFailed', message, { hint });
   };
   const other = 'Choose another node.';
   const mismatch = cpuMismatch(task, { ...node, cpuFeatures: [...node.cpuFeatures, NEEDS_IDENTITY] });
   if (mismatch !== null) refuse(mismatch, 'Choose a node with the same kind of CPU.');
   if (task.pool !== node.pool) {
-    refuse('the target has another storage pool', 'Mount the same file system on both nodes.');
+    refuse(msg`the target has another storage pool`, 'Mount the same file system on both nodes.');
   }
   if (!task.container && task.image !== node.image)
-    refuse(`the target has the image ${node.image}, not ${task.image}`, other);
+    refuse(msg`the target has the image ${node.image}, not ${task.image}`, other);
   const different = await differingFiles(task.files);
   const canCopy = task.canCopyFiles && bytesOf(different) <= MAX_COPIED_BYTES;
   const lacking = different.map(({ path }) => path).filter((path) => !canCopy || !hasAnyVersion(path));
   if (lacking.length > 0) {
     refuse(
-      `the target has no identical copy of ${some(lacking)}`,
+      msg`the target has no identical copy of ${some(lacking)}`,
       'Install the same packages on both nodes, or give the DRVM an image of its own.',
     );
   }

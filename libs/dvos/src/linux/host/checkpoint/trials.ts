@@ -114,7 +114,7 @@ function requireMemory(bytes: number): void {
   if (bytes <= available) return;
   throw new DrvsError(
     'InsufficientResources',
-    `its trial restore needs ${mib(bytes)} of the host's memory, and ${mib(available)} are available`,
+    msg`its trial restore needs ${mib(bytes)} of the host's memory, and ${mib(available)} are available`,
     { hint: 'Free memory on the host, or move the task to another node first.' },
   );
 }

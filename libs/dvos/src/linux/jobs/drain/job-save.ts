@@ -1,7 +1,7 @@
 /** Saves running jobs, for a drain or at their time limit. job-resume.ts continues them. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, msg, reviveMessage, type SavedJob, textFields } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, reviveMessage, type SavedJob, textFields } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../../driver/log-failure.js';
 import type { Task } from '../../../supervisor/primary/task.js';
@@ -27,7 +27,7 @@ type Deps = SaveDeps & EndDeps & JobDeps<'whileUnderWay' | 'isStopping'> & { tur
 
 export class JobSaves {
   readonly #saving = new Map<Job, Promise<number>>();
-  readonly #failures = new WeakMap<Job, { message: string; until: Deadline }>();
+  readonly #failures = new WeakMap<Job, { message: Localizable; until: Deadline }>();
 
   constructor(private readonly deps: Deps) {}
 
@@ -68,7 +68,7 @@ export class JobSaves {
   }
 
   /** Why a drain should not try to save the job now. */
-  obstacleOf(job: Job): string | undefined {
+  obstacleOf(job: Job): Localizable | undefined {
     const failure = this.#failures.get(job);
     return this.#tieOf(job) ?? (failure?.until.hasPassed === false ? failure.message : undefined);
   }
@@ -162,7 +162,7 @@ export class JobSaves {
   }
 
   #noteFailure(job: Job, cause: DrvsError): DrvsError {
-    this.#failures.set(job, { message: cause.message, until: new Deadline(REMEMBER_FAILURE_MS) });
+    this.#failures.set(job, { message: cause.texts.message, until: new Deadline(REMEMBER_FAILURE_MS) });
     const { message, hint } = cause.texts;
     // Other codes would make the caller take this for a failure of the primary.
     const code = cause.code === 'InsufficientResources' ? cause.code : 'StateConflict';
