@@ -2,7 +2,7 @@ import { CourseEnvironmentView, CourseQuotaView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Software } from '../environments/environment-requests.js';
 import { SoftwareInput } from '../environments/environments.resolver.js';
-import { Operation, operationObject } from '../operations/operations.types.js';
+import { Operation } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
 import { OptionalArg, ParsedArg } from '../platform/graphql/arguments.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
@@ -28,12 +28,12 @@ export class CourseSetupResolver {
   }
 
   @Mutation(() => Operation, { description: 'All DRVMs of the course get it when the build has succeeded' })
-  async buildCourseEnvironment(
+  buildCourseEnvironment(
     @Changer() actor: Actor,
     @IdArg('course') course: string,
     @ParsedArg('input', SoftwareInput) input: Software,
   ): Promise<Operation> {
-    return operationObject(await this.environments.build(actor, course, input));
+    return this.environments.build(actor, course, input);
   }
 
   @Query(() => [Quota], {

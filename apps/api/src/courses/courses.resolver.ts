@@ -8,7 +8,7 @@ import {
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../identity/auth/graphql-session.js';
 import type { Actor } from '../platform/access/actor.js';
-import { ParsedArg, withoutNullFields } from '../platform/graphql/arguments.js';
+import { ParsedArg, withoutNulls } from '../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -155,7 +155,7 @@ export class CoursesResolver {
     @Args('input', { type: () => CourseHandOutInput }) input: object,
   ): Promise<HandOutView> {
     return this.handOuts.create(actor, course, async () => {
-      const { files, ...rest } = NewHandOut.parse(withoutNullFields(input));
+      const { files, ...rest } = NewHandOut.parse(withoutNulls(input));
       return { ...rest, files: decoded(files) };
     });
   }

@@ -1,5 +1,5 @@
 // Its types name the collection that a submission contains.
-import { ParsedArg, withoutNullFields } from '../platform/graphql/arguments.js';
+import { ParsedArg, withoutNulls } from '../platform/graphql/arguments.js';
 import './courses.resolver.js';
 import { AssignmentView, CourseStaffView, FeedbackView, ReceiptView, SubmissionView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
@@ -45,7 +45,7 @@ export class TeachingResolver {
     @Args('input', { type: () => FeedbackInput }) input: object,
   ): Promise<FeedbackView> {
     return this.feedback.give(actor, course, name, user, async () => {
-      const { comment, files } = Feedback.parse(withoutNullFields(input));
+      const { comment, files } = Feedback.parse(withoutNulls(input));
       return { comment, files: decoded(files) };
     });
   }

@@ -1,6 +1,6 @@
 import { EnvironmentPlanView, EnvironmentView } from '@drvs/contracts';
-import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { Operation, operationObject } from '../operations/operations.types.js';
+import { Args, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Operation } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
 import { OptionalArg, ParsedArg } from '../platform/graphql/arguments.js';
 import {
@@ -22,11 +22,6 @@ const EnvironmentPlan = objectType('EnvironmentPlan', EnvironmentPlanView);
 const BuildEnvironmentInput = inputType('BuildEnvironmentInput', BuildEnvironment);
 export const SoftwareInput = inputType('SoftwareInput', Software);
 
-@ArgsType()
-class EnvironmentArgs extends ConnectionArgs {
-  @Field(() => ID, { nullable: true }) tenant?: string;
-}
-
 @Resolver()
 export class EnvironmentsResolver {
   constructor(private readonly service: EnvironmentsService) {}
@@ -34,12 +29,10 @@ export class EnvironmentsResolver {
   @Query(() => EnvironmentConnection, { description: 'Software environments, built from conda-forge' })
   async environments(
     @Reader() actor: Actor,
-    @Args() args: EnvironmentArgs,
+    @Args() args: ConnectionArgs,
+    @OptionalArg('tenant', ID) tenant?: string,
   ): Promise<Connection<EnvironmentView>> {
-    return connection(
-      await this.service.list(actor, { ...pageQuery(args), tenant: args.tenant ?? undefined }),
-      'id',
-    );
+    return connection(await this.service.list(actor, { ...pageQuery(args), tenant }), 'id');
   }
 
   @Query(() => Environment)
@@ -60,29 +53,23 @@ export class EnvironmentsResolver {
   @Mutation(() => Operation, {
     description: 'Builds an environment, or with `replace` the next version of one that has this name',
   })
-  async buildEnvironment(
+  buildEnvironment(
     @Changer() actor: Actor,
     @ParsedArg('input', BuildEnvironmentInput) input: BuildEnvironment,
   ): Promise<Operation> {
-    return operationObject(await this.service.build(actor, input));
+    return this.service.build(actor, input);
   }
 
   @Mutation(() => Operation, {
     description: 'Installs the current version again in the storage pools that lack it',
   })
-  async repairEnvironment(
-    @Changer() actor: Actor,
-    @IdArg('environment') environment: string,
-  ): Promise<Operation> {
-    return operationObject(await this.service.repair(actor, environment));
+  repairEnvironment(@Changer() actor: Actor, @IdArg('environment') environment: string): Promise<Operation> {
+    return this.service.repair(actor, environment);
   }
 
   @Mutation(() => Operation)
-  async deleteEnvironment(
-    @Changer() actor: Actor,
-    @IdArg('environment') environment: string,
-  ): Promise<Operation> {
-    return operationObject(await this.service.remove(actor, environment));
+  deleteEnvironment(@Changer() actor: Actor, @IdArg('environment') environment: string): Promise<Operation> {
+    return this.service.remove(actor, environment);
   }
 
   @Mutation(() => Boolean, { description: 'Without an environment, the DRVM loses the one that it has' })

@@ -1,8 +1,8 @@
 import { ImageView } from '@drvs/contracts';
-import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { Operation, operationObject } from '../operations/operations.types.js';
+import { Args, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Operation } from '../operations/operations.types.js';
 import type { Actor } from '../platform/access/actor.js';
-import { ParsedArg } from '../platform/graphql/arguments.js';
+import { OptionalArg, ParsedArg } from '../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -31,21 +31,17 @@ const PullImageInput = inputType('PullImageInput', PullImage);
 const CaptureImageInput = inputType('CaptureImageInput', CaptureImage);
 const BuildImageInput = inputType('BuildImageInput', BuildImage);
 
-@ArgsType()
-class ImageArgs extends ConnectionArgs {
-  @Field(() => ID, { nullable: true }) tenant?: string;
-}
-
 @Resolver()
 export class ImagesResolver {
   constructor(private readonly service: ImagesService) {}
 
   @Query(() => ImageConnection)
-  async images(@Reader() actor: Actor, @Args() args: ImageArgs): Promise<Connection<Image>> {
-    return connection(
-      await this.service.list(actor, { ...pageQuery(args), tenant: args.tenant ?? undefined }),
-      'id',
-    );
+  async images(
+    @Reader() actor: Actor,
+    @Args() args: ConnectionArgs,
+    @OptionalArg('tenant', ID) tenant?: string,
+  ): Promise<Connection<Image>> {
+    return connection(await this.service.list(actor, { ...pageQuery(args), tenant }), 'id');
   }
 
   @Query(() => Image)
@@ -54,31 +50,31 @@ export class ImagesResolver {
   }
 
   @Mutation(() => Operation)
-  async captureImage(
+  captureImage(
     @Changer() actor: Actor,
     @ParsedArg('input', CaptureImageInput) input: CaptureImage,
   ): Promise<Operation> {
-    return operationObject(await this.service.capture(actor, input));
+    return this.service.capture(actor, input);
   }
 
   @Mutation(() => Operation)
-  async pullImage(
+  pullImage(
     @Changer() actor: Actor,
     @ParsedArg('input', PullImageInput) input: PullImage,
   ): Promise<Operation> {
-    return operationObject(await this.service.pull(actor, input));
+    return this.service.pull(actor, input);
   }
 
   @Mutation(() => Operation)
-  async buildImage(
+  buildImage(
     @Changer() actor: Actor,
     @ParsedArg('input', BuildImageInput) input: BuildImage,
   ): Promise<Operation> {
-    return operationObject(await this.service.build(actor, input));
+    return this.service.build(actor, input);
   }
 
   @Mutation(() => Operation)
-  async deleteImage(@Changer() actor: Actor, @IdArg('image') image: string): Promise<Operation> {
-    return operationObject(await this.service.remove(actor, image));
+  deleteImage(@Changer() actor: Actor, @IdArg('image') image: string): Promise<Operation> {
+    return this.service.remove(actor, image);
   }
 }

@@ -1,56 +1,67 @@
 import { OPERATION_KINDS, OPERATION_STATES } from '@drvs/contracts';
-import { Args, Context, ID, Mutation, Query, Resolver, Subscription } from '@nestjs/graphql';
+import {
+  Args,
+  Context,
+  ID,
+  Mutation,
+  Parent,
+  Query,
+  ResolveField,
+  Resolver,
+  Subscription,
+} from '@nestjs/graphql';
 import { z } from 'zod';
 import type { GraphqlContext } from '../identity/auth/graphql-session.js';
 import { live } from '../identity/auth/graphql-subscription.js';
 import type { Actor } from '../platform/access/actor.js';
+import { ParsedArgs } from '../platform/graphql/arguments.js';
 import { type Connection, ConnectionArgs, connection, pageQuery } from '../platform/graphql/connections.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { jsonText } from '../platform/graphql/derived-types.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
 import { orNull } from '../platform/graphql/or-null.js';
-import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
-import { Operation, OperationConnection, OperationLog, operationObject } from './operations.types.js';
+import { Operation, OperationConnection, OperationLog } from './operations.types.js';
 
-const Filter = z.object({ state: z.enum(OPERATION_STATES), kind: z.enum(OPERATION_KINDS) }).partial();
+const Filter = z
+  .object({ drvm: z.string(), state: z.enum(OPERATION_STATES), kind: z.enum(OPERATION_KINDS) })
+  .partial();
 
-@Resolver()
+@Resolver(() => Operation)
 export class OperationsResolver {
   constructor(
     private readonly work: OperationsService,
     private readonly logs: OperationLogs,
   ) {}
 
+  @ResolveField(() => String, { nullable: true, description: jsonText().description })
+  result(@Parent() { result }: Operation): string | null {
+    return result === null || result === undefined ? null : JSON.stringify(result);
+  }
+
   @Query(() => OperationConnection, { name: 'operations' })
   async operationList(
     @Reader() actor: Actor,
     @Args() args: ConnectionArgs,
-    @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
-    @Args('state', { type: () => String, nullable: true }) state?: string,
-    @Args('kind', { type: () => String, nullable: true }) kind?: string,
+    @ParsedArgs(Filter, { drvm: ID }) filter: z.infer<typeof Filter>,
   ): Promise<Connection<Operation>> {
-    const page = await this.work.list(actor, {
-      ...pageQuery(args),
-      drvm: drvm ?? undefined,
-      ...Filter.parse(withoutNulls({ state, kind })),
-    });
-    return connection(page, 'id', operationObject);
+    return connection(await this.work.list(actor, { ...pageQuery(args), ...filter }), 'id');
   }
 
   @Query(() => Operation, { nullable: true, name: 'operation' })
   oneOperation(@Reader() actor: Actor, @IdArg('id') id: string): Promise<Operation | null> {
-    return orNull(async () => operationObject(await this.work.show(actor, id)));
+    return orNull(() => this.work.show(actor, id));
   }
 
   @Mutation(() => Operation)
-  async cancelOperation(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.work.cancel(actor, id));
+  cancelOperation(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.work.cancel(actor, id);
   }
 
   @Mutation(() => Operation)
-  async retryOperation(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.work.retry(actor, id));
+  retryOperation(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.work.retry(actor, id);
   }
 
   @Subscription(() => Operation, {
@@ -62,10 +73,7 @@ export class OperationsResolver {
     @Context() context: GraphqlContext,
     @IdArg('id') id: string,
   ): AsyncIterableIterator<Operation> {
-    const { work } = this;
-    return live(context, async function* (actor, signal) {
-      for await (const view of work.follow(actor, id, signal)) yield operationObject(view);
-    });
+    return live(context, (actor, signal) => this.work.follow(actor, id, signal));
   }
 
   @Query(() => OperationLog, { description: 'The log of an operation, oldest line first' })

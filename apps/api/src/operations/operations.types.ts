@@ -1,13 +1,13 @@
 import { OperationLogPage, OperationView } from '@drvs/contracts';
 import { connectionOf } from '../platform/graphql/connections.js';
-import { jsonText, objectType } from '../platform/graphql/derived-types.js';
+import { objectType } from '../platform/graphql/derived-types.js';
 
-export const Operation = objectType('Operation', OperationView.extend({ result: jsonText().nullable() }), {
+export const Operation = objectType('Operation', OperationView.omit({ result: true }), {
   steps: 'OperationStep',
   error: 'OperationError',
   lostProcesses: 'LostProcess',
 });
-export type Operation = InstanceType<typeof Operation>;
+export type Operation = OperationView;
 
 export const OperationLog = objectType(
   'OperationLog',
@@ -17,7 +17,3 @@ export const OperationLog = objectType(
 export type OperationLog = InstanceType<typeof OperationLog>;
 
 export const OperationConnection = connectionOf(Operation);
-
-export function operationObject({ result, ...view }: OperationView): Operation {
-  return { ...view, result: result === null || result === undefined ? null : JSON.stringify(result) };
-}

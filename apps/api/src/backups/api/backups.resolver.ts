@@ -1,26 +1,31 @@
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
-import { type Connection, connection } from '../../platform/graphql/connections.js';
+import { OptionalArg, ParsedArgs, withoutNulls } from '../../platform/graphql/arguments.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
 import { BackupsService } from './backups.service.js';
 import {
   Backup,
-  BackupArgs,
   BackupConnection,
   BackupRepository,
   BackupRepositoryInput,
-  NewBackupArgs,
   RestoreBackupInput,
   Snapshot,
 } from './backups.types.js';
 import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
+
+const BackupFilter = BackupQuery.pick({ drvm: true, kind: true });
 
 /** Backups and snapshots. */
 @Resolver()
@@ -34,10 +39,10 @@ export class BackupsResolver {
   @Query(() => BackupConnection, { description: 'Newest first' })
   async backups(
     @Reader() actor: Actor,
-    @Args() { first, after, drvm, kind }: BackupArgs,
+    @Args() page: ConnectionArgs,
+    @ParsedArgs(BackupFilter, { drvm: ID }) filter: z.infer<typeof BackupFilter>,
   ): Promise<Connection<Backup>> {
-    const query = BackupQuery.parse(withoutNulls({ limit: first, cursor: after, drvm, kind }));
-    return connection(await this.service.list(actor, query), 'id');
+    return connection(await this.service.list(actor, { ...pageQuery(page), ...filter }), 'id');
   }
 
   @Query(() => Backup)
@@ -46,34 +51,35 @@ export class BackupsResolver {
   }
 
   @Mutation(() => Operation, { description: 'The backup gets the id of the operation' })
-  async createBackup(@Changer() actor: Actor, @Args() request: NewBackupArgs): Promise<Operation> {
-    return operationObject(await this.service.create(actor, NewBackup.parse(withoutNulls(request))));
+  createBackup(
+    @Changer() actor: Actor,
+    @ParsedArgs(NewBackup, { drvm: ID }) request: NewBackup,
+  ): Promise<Operation> {
+    return this.service.create(actor, request);
   }
 
   @Mutation(() => Operation)
-  async verifyBackup(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.service.verify(actor, id));
+  verifyBackup(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.service.verify(actor, id);
   }
 
   @Mutation(() => Operation)
-  async restoreBackup(
+  restoreBackup(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @OptionalArg('input', RestoreBackupInput) input?: RestoreBackupInput,
+    @OptionalArg('input', RestoreBackupInput) input: object = {},
   ): Promise<Operation> {
-    return operationObject(
-      await this.service.restore(actor, id, RestoreRequest.parse(withoutNulls(input ?? {}))),
-    );
+    return this.service.restore(actor, id, RestoreRequest.parse(withoutNulls(input)));
   }
 
   @Mutation(() => Operation)
-  async deleteBackup(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.service.remove(actor, id));
+  deleteBackup(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.service.remove(actor, id);
   }
 
   @Mutation(() => Operation, { description: 'Applies the retention of the setting backup.schedule' })
-  async pruneBackups(@Changer() actor: Actor): Promise<Operation> {
-    return operationObject(await this.service.prune(actor));
+  pruneBackups(@Changer() actor: Actor): Promise<Operation> {
+    return this.service.prune(actor);
   }
 
   @Query(() => BackupRepository)
@@ -84,7 +90,7 @@ export class BackupsResolver {
   @Mutation(() => BackupRepository)
   setBackupRepository(
     @Changer() actor: Actor,
-    @Args('input', { type: () => BackupRepositoryInput }) input: BackupRepositoryInput,
+    @Args('input', { type: () => BackupRepositoryInput }) input: object,
   ): Promise<BackupRepository> {
     return this.repository.set(actor, RepositorySetting.parse(withoutNulls(input)));
   }
@@ -103,9 +109,9 @@ export class BackupsResolver {
   createSnapshot(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @OptionalArg('name', String) name?: string,
+    @ParsedArgs(NewSnapshot) request: z.infer<typeof NewSnapshot>,
   ): Promise<Snapshot> {
-    return this.snapshotService.create(actor, drvm, NewSnapshot.parse(withoutNulls({ name })));
+    return this.snapshotService.create(actor, drvm, request);
   }
 
   @Mutation(() => Snapshot)

@@ -1,8 +1,8 @@
 import { BackupRepositoryView, BackupView, SnapshotView } from '@drvs/contracts';
-import { ArgsType, Field, Float, ID } from '@nestjs/graphql';
+import { Float, ID } from '@nestjs/graphql';
 import { GraphQLString } from 'graphql';
 import { z } from 'zod';
-import { ConnectionArgs, connectionOf } from '../../platform/graphql/connections.js';
+import { connectionOf } from '../../platform/graphql/connections.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { RestoreRequest } from './backup-requests.js';
@@ -25,19 +25,6 @@ export type Snapshot = InstanceType<typeof Snapshot>;
 
 export const BackupConnection = connectionOf(Backup);
 
-@ArgsType()
-export class BackupArgs extends ConnectionArgs {
-  @Field(() => ID, { nullable: true }) drvm?: string;
-  @Field(() => String, { nullable: true }) kind?: string;
-}
-
-@ArgsType()
-export class NewBackupArgs {
-  @Field(() => ID, { nullable: true }) drvm?: string;
-  @Field(() => Boolean, { nullable: true }) controlPlane?: boolean;
-  @Field(() => Boolean, { nullable: true }) verify?: boolean;
-}
-
 export const RestoreBackupInput = inputType(
   'RestoreBackupInput',
   z
@@ -45,7 +32,6 @@ export const RestoreBackupInput = inputType(
     .describe('A name, tenant or size creates a new DRVM'),
   { into: ID },
 );
-export type RestoreBackupInput = InstanceType<typeof RestoreBackupInput>;
 
 export const BackupRepositoryInput = inputType(
   'BackupRepositoryInput',
@@ -54,4 +40,3 @@ export const BackupRepositoryInput = inputType(
   }),
   { accessKeyId: GraphQLString },
 );
-export type BackupRepositoryInput = InstanceType<typeof BackupRepositoryInput>;

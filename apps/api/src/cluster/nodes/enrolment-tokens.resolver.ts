@@ -1,10 +1,10 @@
 import { EnrolmentTokenView } from '@drvs/contracts';
-import { Int, Mutation, Resolver } from '@nestjs/graphql';
+import { Mutation, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { EnrolmentRequest, NodesService } from './nodes.service.js';
 
 const EnrolmentToken = objectType('EnrolmentToken', EnrolmentTokenView);
@@ -16,8 +16,8 @@ export class EnrolmentTokensResolver {
   @Mutation(() => EnrolmentToken)
   createEnrolmentToken(
     @Changer() actor: Actor,
-    @OptionalArg('expiresIn', Int, 'Seconds') expiresIn?: number,
+    @ParsedArgs(EnrolmentRequest) request: z.infer<typeof EnrolmentRequest>,
   ): Promise<EnrolmentTokenView> {
-    return this.nodes.createEnrolmentToken(actor, EnrolmentRequest.parse(withoutNulls({ expiresIn })));
+    return this.nodes.createEnrolmentToken(actor, request);
   }
 }

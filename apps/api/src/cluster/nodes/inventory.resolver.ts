@@ -2,10 +2,9 @@ import { NodeCheckItem, NodeInventoryView, NodeRulesView, TopologyView } from '@
 import { Args, Field, Float, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { GenerationArg } from '../../platform/graphql/arguments.js';
+import { GenerationArg, ParsedArgs, withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { InventoryService } from './inventory.service.js';
 import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
 
@@ -43,8 +42,6 @@ class InventoryInput {
   @Field(() => Int, { nullable: true }) step?: number;
 }
 
-const words = { type: () => [String], defaultValue: [] as string[] };
-
 /** What nodes offer, by which rules, and their devices. */
 @Resolver()
 export class InventoryResolver {
@@ -80,11 +77,9 @@ export class InventoryResolver {
   async setNodeTraits(
     @Changer() actor: Actor,
     @Args('node') node: string,
-    @Args('add', words) add: string[],
-    @Args('remove', words) remove: string[],
+    @ParsedArgs(TraitChange) change: z.infer<typeof TraitChange>,
     @GenerationArg() generation: number | null,
   ): Promise<NodeRules> {
-    const change = TraitChange.parse({ add, remove });
     return rulesObject(await this.inventory.setTraits(actor, node, change, generation));
   }
 
@@ -92,11 +87,9 @@ export class InventoryResolver {
   async setNodeTaints(
     @Changer() actor: Actor,
     @Args('node') node: string,
-    @Args('add', words) add: string[],
-    @Args('remove', words) remove: string[],
+    @ParsedArgs(TaintChange) change: z.infer<typeof TaintChange>,
     @GenerationArg() generation: number | null,
   ): Promise<NodeRules> {
-    const change = TaintChange.parse({ add, remove });
     return rulesObject(await this.inventory.setTaints(actor, node, change, generation));
   }
 

@@ -27,8 +27,7 @@ const MAX_LABELS = 64;
 const MAX_NODES = 100_000;
 
 export const EnrolmentRequest = z.strictObject({
-  /** Seconds. */
-  expiresIn: z.int().min(1).max(MAX_ENROLMENT_SECONDS).default(DEFAULT_ENROLMENT_SECONDS),
+  expiresIn: z.int().min(1).max(MAX_ENROLMENT_SECONDS).default(DEFAULT_ENROLMENT_SECONDS).describe('Seconds'),
 });
 const LabelKey = z.string().regex(/^[a-zA-Z0-9]([a-zA-Z0-9._/-]{0,61}[a-zA-Z0-9])?$/);
 /** A label that is left out stays; null removes it. */

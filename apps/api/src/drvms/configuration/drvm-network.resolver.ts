@@ -1,7 +1,7 @@
 import { DrvmNetworkView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { GenerationArg, withoutNullFields } from '../../platform/graphql/arguments.js';
+import { GenerationArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -57,6 +57,6 @@ export class DrvmNetworkResolver {
     @Args('network', { type: () => DrvmNetworkInput }) network: DrvmNetworkInput,
     @GenerationArg() generation: number | null,
   ): Promise<DrvmNetworkView> {
-    return this.network.change(actor, drvm, DrvmNetworkChange.parse(withoutNullFields(network)), generation);
+    return this.network.change(actor, drvm, DrvmNetworkChange.parse(withoutNulls(network)), generation);
   }
 }

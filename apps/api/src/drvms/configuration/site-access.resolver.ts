@@ -1,7 +1,7 @@
 import { SiteAccessView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { GenerationArg } from '../../platform/graphql/arguments.js';
+import { GenerationArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -12,7 +12,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { SiteAccessChange, SiteAccessService } from './site-access.service.js';
 
 const SiteAccessObject = objectType('SiteAccess', SiteAccessView);

@@ -1,12 +1,12 @@
 import { DeviceMoveView, DeviceView } from '@drvs/contracts';
 import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { DeviceChange } from '../../cluster/nodes/inventory-request.js';
+import type { z } from 'zod';
+import { DeviceChange, DeviceQuery } from '../../cluster/nodes/inventory-request.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { GenerationArg, IntArg, OptionalArg } from '../../platform/graphql/arguments.js';
+import { GenerationArg, IntArg, ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DevicesService } from './devices.service.js';
 
 const ProvidedDevice = objectType('ProvidedDevice', DeviceView);
@@ -20,11 +20,9 @@ export class DevicesResolver {
   @Query(() => [ProvidedDevice], { name: 'devices' })
   deviceList(
     @Reader() actor: Actor,
-    @OptionalArg('node', String) node?: string,
-    @OptionalArg('drvm', ID) drvm?: string,
-    @OptionalArg('type', String) type?: string,
+    @ParsedArgs(DeviceQuery, { drvm: ID }) query: z.infer<typeof DeviceQuery>,
   ): Promise<DeviceView[]> {
-    return this.devices.list(actor, withoutNulls({ node, drvm, type }));
+    return this.devices.list(actor, query);
   }
 
   @Mutation(() => ProvidedDevice)

@@ -1,6 +1,8 @@
 import { FileStat as FileStatView, TextFileView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -51,11 +53,9 @@ export class FilesResolver {
   saveTextFile(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('path') path: string,
-    @Args('text') text: string,
-    @Args('version') version: string,
+    @ParsedArgs(SaveText) request: z.infer<typeof SaveText>,
   ): Promise<TextFileView> {
-    return this.texts.save(actor, drvm, SaveText.parse({ path, text, version }));
+    return this.texts.save(actor, drvm, request);
   }
 
   @Mutation(() => FileStat)
@@ -72,11 +72,9 @@ export class FilesResolver {
   renameFile(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('from') from: string,
-    @Args('to') to: string,
-    @Args('replace', { type: () => Boolean, defaultValue: false }) replace: boolean,
+    @ParsedArgs(Rename) request: z.infer<typeof Rename>,
   ): Promise<FileStatView> {
-    return this.fileService.rename(actor, drvm, Rename.parse({ from, to, replace }));
+    return this.fileService.rename(actor, drvm, request);
   }
 
   @Mutation(() => String, { description: 'Returns the path that was removed' })

@@ -1,24 +1,14 @@
 import { GuestAction, GuestRow, GuestSettings, GuestSettingsChange } from '@drvs/contracts';
-import { Args, ArgsType, Field, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { OptionalArg, ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { GuestsService } from './guests.service.js';
 
 const Guest = objectType('Guest', GuestRow);
 const GuestSettingsObject = objectType('GuestSettings', GuestSettings);
-
-@ArgsType()
-class GuestSettingsArgs {
-  @Field(() => Int, { nullable: true }) shutdownSeconds?: number;
-  @Field(() => String, { nullable: true, description: 'bios or uefi' }) firmware?: string;
-  @Field(() => String, { nullable: true, description: 'virtio or sata' }) diskBus?: string;
-  @Field(() => String, { nullable: true, description: 'virtio or e1000' }) networkCard?: string;
-  @Field(() => String, { nullable: true, description: 'An empty text removes it' }) userData?: string;
-}
 
 @Resolver()
 export class GuestsResolver {
@@ -30,14 +20,15 @@ export class GuestsResolver {
   }
 
   @Mutation(() => GuestSettingsObject, {
-    description: 'Changes the shutdown timeout, hardware or user data of the guests of a vm DRVM',
+    description:
+      'Changes the shutdown timeout, hardware or user data of the guests of a vm DRVM; an empty text removes the user data',
   })
   configureGuests(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args() settings: GuestSettingsArgs,
+    @ParsedArgs(GuestSettingsChange) settings: GuestSettingsChange,
   ): Promise<GuestSettings> {
-    return this.service.configure(actor, drvm, GuestSettingsChange.strip().parse(withoutNulls(settings)));
+    return this.service.configure(actor, drvm, settings);
   }
 
   @Mutation(() => Guest)

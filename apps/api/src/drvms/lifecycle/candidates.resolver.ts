@@ -1,5 +1,6 @@
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { InputArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
@@ -24,7 +25,10 @@ export class CandidatesResolver {
   @Mutation(() => Candidates, {
     description: 'Candidates are kept for 15 minutes; createDrvm claims one',
   })
-  allocationCandidates(@Changer() actor: Actor, @Args('input') input: AllocationInput): Promise<Candidates> {
+  allocationCandidates(
+    @Changer() actor: Actor,
+    @InputArg(AllocationInput) input: object,
+  ): Promise<Candidates> {
     return this.candidates.list(actor, CandidateQuery.parse(requestParts(input)));
   }
 
@@ -33,7 +37,7 @@ export class CandidatesResolver {
   })
   async explainAllocation(
     @Reader() actor: Actor,
-    @Args('input') input: AllocationInput,
+    @InputArg(AllocationInput) input: object,
   ): Promise<Explanation> {
     const { seed: _, limit: __, ...request } = requestParts(input);
     const { best, ...view } = await this.candidates.explain(actor, HypotheticalDrvm.parse(request));
@@ -48,7 +52,10 @@ export class CandidatesResolver {
   @Mutation(() => WaitingRequest, {
     description: 'Queues the creation if it does not fit now or its lease starts later',
   })
-  async queueDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<WaitingRequest> {
+  async queueDrvm(
+    @Changer() actor: Actor,
+    @InputArg(CreateDrvmInput) input: object,
+  ): Promise<WaitingRequest> {
     const made = await this.queue.createOrWait(actor, newDrvm({ ...input, whenFull: 'wait' }));
     if ('waiting' in made) return made.waiting;
     const { drvm, operation } = made;

@@ -1,21 +1,10 @@
-import {
-  Args,
-  Field,
-  ID,
-  InputType,
-  Mutation,
-  ObjectType,
-  OmitType,
-  Parent,
-  ResolveField,
-  Resolver,
-} from '@nestjs/graphql';
+import { Args, Field, ID, Mutation, ObjectType, Parent, ResolveField, Resolver } from '@nestjs/graphql';
 import { OperationsService } from '../../operations/operations.service.js';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { OptionalArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { inputType } from '../../platform/graphql/derived-types.js';
 import { requestParts } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput } from '../placement/placement.types.js';
 import { NewDrvms } from './drvm-batch.js';
@@ -23,15 +12,12 @@ import { DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmObjects } from './drvm-objects.js';
 import { Drvm } from './drvms.types.js';
 
-@InputType({ description: 'One DRVM of a batch' })
-class BatchDrvmInput extends OmitType(CreateDrvmInput, [
-  'tenant',
-  'affinity',
-  'antiAffinity',
-  'devices',
-  'candidate',
-  'lease',
-] as const) {}
+const BatchDrvmInput = inputType(
+  'BatchDrvmInput',
+  CreateDrvmInput.schema
+    .omit({ tenant: true, affinity: true, antiAffinity: true, devices: true, candidate: true, lease: true })
+    .describe('One DRVM of a batch'),
+);
 
 @ObjectType()
 class CreatedDrvm {
@@ -56,10 +42,10 @@ export class DrvmBatchResolver {
   })
   async createDrvms(
     @Changer() actor: Actor,
-    @Args('drvms', { type: () => [BatchDrvmInput] }) drvms: BatchDrvmInput[],
+    @Args('drvms', { type: () => [BatchDrvmInput] }) drvms: object[],
     @OptionalArg('tenant', String, "Default: the caller's tenant") tenant?: string,
   ): Promise<CreatedDrvm[]> {
-    const request = NewDrvms.parse(withoutNulls({ tenant, drvms: drvms.map(requestParts) }));
+    const request = NewDrvms.parse({ tenant, drvms: drvms.map(requestParts) });
     const made = await this.creation.createMany(actor, request);
     return made.map(({ drvm, ...others }) => ({ ...others, drvmId: drvm.id, name: drvm.name }));
   }
@@ -70,7 +56,7 @@ export class DrvmBatchResolver {
   }
 
   @ResolveField(() => Operation)
-  async operation(@Reader() actor: Actor, @Parent() { operationId }: CreatedDrvm): Promise<Operation> {
-    return operationObject(await this.work.show(actor, operationId));
+  operation(@Reader() actor: Actor, @Parent() { operationId }: CreatedDrvm): Promise<Operation> {
+    return this.work.show(actor, operationId);
   }
 }

@@ -1,25 +1,18 @@
 import { DrvsError } from '@drvs/contracts';
-import {
-  Args,
-  ArgsType,
-  Field,
-  ID,
-  Int,
-  Mutation,
-  Parent,
-  Query,
-  ResolveField,
-  Resolver,
-} from '@nestjs/graphql';
+import { Args, ID, Int, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import { OperationsService } from '../../operations/operations.service.js';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
-import { type Connection, connection, pageQuery } from '../../platform/graphql/connections.js';
+import { InputArg, OptionalArg, ParsedArgs } from '../../platform/graphql/arguments.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { StateArgs } from '../../platform/graphql/state-args.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { MAX_PAGE } from '../../platform/http/paging.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
@@ -31,11 +24,7 @@ import { DrvmsService } from './drvms.service.js';
 import { Drvm, DrvmConnection, DrvmOperation } from './drvms.types.js';
 import { ResumeDrvm } from './resume-without.js';
 
-@ArgsType()
-class DrvmArgs extends StateArgs {
-  @Field(() => String, { nullable: true }) tenant?: string;
-  @Field(() => String, { nullable: true }) owner?: string;
-}
+const DrvmFilter = DrvmQuery.pick({ state: true, tenant: true, owner: true });
 
 /** DRVMs and the operations on them. */
 @Resolver(() => Drvm)
@@ -49,9 +38,12 @@ export class DrvmsResolver {
   ) {}
 
   @Query(() => DrvmConnection, { name: 'drvms' })
-  async drvmList(@Reader() actor: Actor, @Args() args: DrvmArgs): Promise<Connection<Drvm>> {
-    const query = DrvmQuery.parse({ ...withoutNulls(args), ...pageQuery(args) });
-    return connection(await this.drvms.listAs(actor, query, drvmObject), 'id');
+  async drvmList(
+    @Reader() actor: Actor,
+    @Args() page: ConnectionArgs,
+    @ParsedArgs(DrvmFilter) filter: z.infer<typeof DrvmFilter>,
+  ): Promise<Connection<Drvm>> {
+    return connection(await this.drvms.listAs(actor, { ...pageQuery(page), ...filter }, drvmObject), 'id');
   }
 
   @Query(() => Drvm, { nullable: true })
@@ -72,26 +64,25 @@ export class DrvmsResolver {
     @Args('first', { type: () => Int, nullable: true, defaultValue: 20 }) first: number,
   ): Promise<Operation[]> {
     const limit = Math.min(Math.max(first, 1), MAX_PAGE);
-    return (await this.work.list(actor, { drvm: id, limit })).items.map(operationObject);
+    return (await this.work.list(actor, { drvm: id, limit })).items;
   }
 
   @Mutation(() => DrvmOperation)
-  async createDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<DrvmOperation> {
+  async createDrvm(
+    @Changer() actor: Actor,
+    @InputArg(CreateDrvmInput) input: object,
+  ): Promise<DrvmOperation> {
     const { drvm, operation, warnings } = await this.creation.create(actor, newDrvm(input));
-    return {
-      drvm: await this.reads.requireDrvm(actor, drvm.id),
-      operation: operationObject(operation),
-      warnings,
-    };
+    return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation, warnings };
   }
 
   @Mutation(() => Plan, { description: 'Where it would be placed now; nothing is changed' })
-  planDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<Plan> {
+  planDrvm(@Changer() actor: Actor, @InputArg(CreateDrvmInput) input: object): Promise<Plan> {
     return this.creation.plan(actor, newDrvm(input));
   }
 
   @Mutation(() => Operation)
-  async startDrvm(
+  startDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
     @OptionalArg('fresh', Boolean, 'Start empty if its storage is lost') fresh = false,
@@ -100,36 +91,34 @@ export class DrvmsResolver {
     @OptionalArg('discardPrograms', Boolean, 'Give up the saved programs of a suspended DRVM')
     discardPrograms = false,
   ): Promise<Operation> {
-    return operationObject(
-      await this.commands.start(actor, id, null, { fresh, acceptStale, discardPrograms }),
-    );
+    return this.commands.start(actor, id, null, { fresh, acceptStale, discardPrograms });
   }
 
   @Mutation(() => Operation)
-  async stopDrvm(
+  stopDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
     @OptionalArg('force', Boolean, 'For vm: cut the power of its guests') force?: boolean,
   ): Promise<Operation> {
-    return operationObject(await this.commands.stop(actor, id, null, { force }));
+    return this.commands.stop(actor, id, null, { force });
   }
 
   @Mutation(() => Operation, { description: 'Saves its programs, stops it, and releases its CPU and memory' })
-  async suspendDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.commands.suspend(actor, id, null));
+  suspendDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.commands.suspend(actor, id, null);
   }
 
   @Mutation(() => Operation, { description: 'Starts a suspended DRVM; its programs continue' })
-  async resumeDrvm(
+  resumeDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
     @OptionalArg('without', [Int], 'Of a linux DRVM: the pids of tasks to end instead') without?: number[],
   ): Promise<Operation> {
-    return operationObject(await this.commands.resume(actor, id, null, ResumeDrvm.parse({ without })));
+    return this.commands.resume(actor, id, null, ResumeDrvm.parse({ without }));
   }
 
   @Mutation(() => Operation)
-  async deleteDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.commands.remove(actor, id, null));
+  deleteDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.commands.remove(actor, id, null);
   }
 }

@@ -2,7 +2,7 @@ import { AccountAction, AccountDiskLimit, AccountView, DiskPolicy, QueuePolicy }
 import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { ParsedArg, withoutNullFields } from '../../platform/graphql/arguments.js';
+import { ParsedArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -96,11 +96,6 @@ export class PeopleResolver {
     @ParsedArg('policy', JobPolicyInput) policy: QueuePolicy,
     @Args('base', { type: () => JobPolicyInput, ...BASE_ARGUMENT }) base?: object | null,
   ): Promise<QueuePolicy> {
-    return this.policy.replace(
-      actor,
-      drvm,
-      policy,
-      base ? QueuePolicy.parse(withoutNullFields(base)) : undefined,
-    );
+    return this.policy.replace(actor, drvm, policy, base ? QueuePolicy.parse(withoutNulls(base)) : undefined);
   }
 }

@@ -1,7 +1,8 @@
 import { CandidatesView, CandidateView, ExplanationView, WaitingView } from '@drvs/contracts';
-import { Field, Float, ID, InputType, Int, OmitType } from '@nestjs/graphql';
-import { objectType } from '../../platform/graphql/derived-types.js';
-import { CreateDrvmInput } from './placement.types.js';
+import { Float, ID } from '@nestjs/graphql';
+import { z } from 'zod';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { CreateDrvmInput, DRVM_INPUT_TYPES } from './placement.types.js';
 
 export const Candidate = objectType('Candidate', CandidateView, {
   slices: 'CandidateSlice',
@@ -31,15 +32,14 @@ export type Explanation = InstanceType<typeof Explanation>;
 export const WaitingRequest = objectType('WaitingRequest', WaitingView, { operation: ID });
 export type WaitingRequest = InstanceType<typeof WaitingRequest>;
 
-@InputType({ description: 'A hypothetical DRVM' })
-export class AllocationInput extends OmitType(CreateDrvmInput, [
-  'name',
-  'owner',
-  'candidate',
-  'whenFull',
-  'lease',
-] as const) {
-  @Field(() => Float, { nullable: true, description: 'Breaks ties; for allocationCandidates only' })
-  seed?: number;
-  @Field(() => Int, { nullable: true, description: 'The maximum number of candidates' }) limit?: number;
-}
+export const AllocationInput = inputType(
+  'AllocationInput',
+  CreateDrvmInput.schema
+    .omit({ name: true, owner: true, candidate: true, whenFull: true, lease: true })
+    .extend({
+      seed: z.number().optional().describe('Breaks ties; for allocationCandidates only'),
+      limit: z.int().optional().describe('The maximum number of candidates'),
+    })
+    .describe('A hypothetical DRVM'),
+  DRVM_INPUT_TYPES,
+);

@@ -9,8 +9,8 @@ export async function describeCopy(agent: AgentCalls, drvmId: string): Promise<S
 }
 
 /** What the copy takes itself for. */
-export function roleOf(copy: StoredCopy | undefined): QuarantinedCopy['role'] {
-  if (copy?.hasFiles === false) return copy.extents ? 'unknown' : 'compute';
-  if (!copy?.home) return 'unknown';
+export function roleOf(copy: StoredCopy): QuarantinedCopy['role'] {
+  if (!copy.hasFiles) return copy.extents ? 'unknown' : 'compute';
+  if (!copy.home) return 'unknown';
   return copy.home.index === copy.index ? 'primary' : 'replica';
 }

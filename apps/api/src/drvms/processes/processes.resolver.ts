@@ -1,9 +1,7 @@
 import { MigrationMode, StartProcess } from '@drvs/contracts';
 import {
   Args,
-  ArgsType,
   Context,
-  Field,
   Float,
   Int,
   Mutation,
@@ -16,14 +14,13 @@ import {
 import { z } from 'zod';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import { live } from '../../identity/auth/graphql-subscription.js';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { IntArg, OptionalArg } from '../../platform/graphql/arguments.js';
+import { InputArg, IntArg, OptionalArg, ParsedArgs, withoutNulls } from '../../platform/graphql/arguments.js';
 import { changes } from '../../platform/graphql/changes.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { foundPage, orElse } from '../../platform/graphql/found-page.js';
+import { foundPage } from '../../platform/graphql/found-page.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
 import { Drvm } from '../lifecycle/drvms.types.js';
@@ -40,27 +37,14 @@ import {
 } from './processes.types.js';
 
 const MAX_ROWS = 500;
-const ProcessSearch = foundPage({ wordsLength: 200, first: 100, maxFirst: MAX_ROWS }).extend({
-  order: orElse(z.enum(PROCESS_ORDERS), 'pid'),
-  pid: orElse(z.int(), null),
+const ProcessSearch = foundPage(
+  z.string().max(200).describe('A pid, a node, or a part of a command'),
+  100,
+  MAX_ROWS,
+).extend({
+  order: z.enum(PROCESS_ORDERS).default('pid').describe('Highest use first'),
+  pid: z.int().nullable().default(null).describe('A process to return as chosen, whether or not it matches'),
 });
-
-@ArgsType()
-class ProcessSearchArgs {
-  @Field(() => String, { nullable: true, description: 'A pid, a node, or a part of a command' })
-  words?: string;
-  @Field(() => String, { nullable: true, description: `${PROCESS_ORDERS.join(', ')}: highest use first` })
-  order?: string;
-  @Field(() => Int, { nullable: true, description: 'The number of matches to skip' })
-  after?: number;
-  @Field(() => Int, { nullable: true, description: `At most ${MAX_ROWS}; default 100` })
-  first?: number;
-  @Field(() => Int, {
-    nullable: true,
-    description: 'A process to return as chosen, whether or not it matches',
-  })
-  pid?: number;
-}
 
 /** The processes, the output and the files of a DRVM. */
 @Resolver(() => Drvm)
@@ -112,7 +96,7 @@ export class ProcessesResolver {
   runProgram(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
-    @Args('input') { env, ...rest }: RunProgramInput,
+    @InputArg(RunProgramInput) { env, ...rest }: RunProgramInput,
     @Context() { reply }: GraphqlContext,
   ): Promise<Process> {
     const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
@@ -132,7 +116,7 @@ export class ProcessesResolver {
   }
 
   @Mutation(() => Operation)
-  async migrateProcess(
+  migrateProcess(
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @IntArg('pid') pid: number,
@@ -140,7 +124,7 @@ export class ProcessesResolver {
     @OptionalArg('mode', String, 'pre-copy (the default), post-copy or stop-and-copy') mode?: string,
   ): Promise<Operation> {
     const how = MigrationMode.optional().parse(mode);
-    return operationObject(await this.service.migrate(actor, drvm, pid, to, how));
+    return this.service.migrate(actor, drvm, pid, to, how);
   }
 
   @Subscription(() => [Process], {
@@ -165,9 +149,8 @@ export class ProcessesResolver {
   processPageLive(
     @Context() context: GraphqlContext,
     @IdArg('drvm') drvm: string,
-    @Args() search: ProcessSearchArgs,
+    @ParsedArgs(ProcessSearch) asked: z.infer<typeof ProcessSearch>,
   ): AsyncIterableIterator<ProcessPage> {
-    const asked = ProcessSearch.parse(search);
     const sample = async (actor: Actor) =>
       processPage(await this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm)), asked);
     return live(context, (actor, signal) => changes(() => sample(actor), signal));

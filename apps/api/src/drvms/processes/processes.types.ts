@@ -1,6 +1,7 @@
-import { MigrationPreview as MigrationPreviewView, ProcessRow } from '@drvs/contracts';
-import { Field, Float, InputType, Int, ObjectType } from '@nestjs/graphql';
-import { objectType } from '../../platform/graphql/derived-types.js';
+import { MigrationPreview as MigrationPreviewView, ProcessRow, StartProcess } from '@drvs/contracts';
+import { Field, Float, Int, ObjectType } from '@nestjs/graphql';
+import { z } from 'zod';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 
 export const Process = objectType('Process', ProcessRow.omit({ endpoint: true }));
 export type Process = InstanceType<typeof Process>;
@@ -44,40 +45,24 @@ export class OutputChunk {
   @Field(() => String, { nullable: true }) signal!: string | null;
 }
 
-@InputType()
-export class VariableInput {
-  @Field() name!: string;
-  @Field() value!: string;
-}
-
-@InputType()
-export class DirectoryInput {
-  @Field() path!: string;
-  @Field() as!: string;
-}
-
-@InputType()
-export class RunProgramInput {
-  @Field({ description: 'A path inside the DRVM' }) program!: string;
-  @Field(() => [String], { nullable: true, defaultValue: [] }) args!: string[];
-  @Field(() => String, { nullable: true }) name?: string;
-  @Field(() => [VariableInput], { nullable: true, defaultValue: [] }) env!: VariableInput[];
-  @Field(() => [DirectoryInput], { nullable: true }) directories?: DirectoryInput[];
-  @Field(() => String, { nullable: true }) stdinPath?: string;
-  @Field(() => String, { nullable: true }) node?: string;
-  @Field(() => Boolean, { nullable: true, description: 'Restart it from the beginning if its node is lost' })
-  restart?: boolean;
-  @Field(() => Boolean, {
-    nullable: true,
-    description:
-      'Keep a backup of it on another node, where it continues if its node is lost; default: as the DRVM says',
-  })
-  replicate?: boolean;
-  @Field(() => Int, { nullable: true, description: 'Save it this often, and resume it if its node is lost' })
-  checkpointEverySeconds?: number;
-  @Field(() => Int, { nullable: true, description: 'Wait in the job queue for this many CPUs' })
-  cpus?: number;
-  @Field(() => Int, { nullable: true, description: 'Wait in the job queue for this much memory' })
-  memoryMiB?: number;
-  @Field(() => String, { nullable: true }) requestKey?: string;
-}
+export const RunProgramInput = inputType(
+  'RunProgramInput',
+  StartProcess.pick({
+    args: true,
+    name: true,
+    directories: true,
+    stdinPath: true,
+    node: true,
+    replicate: true,
+    checkpointEverySeconds: true,
+    cpus: true,
+    memoryMiB: true,
+    requestKey: true,
+  }).extend({
+    program: z.string().describe('A path inside the DRVM'),
+    env: z.array(z.object({ name: z.string(), value: z.string() })).optional(),
+    restart: z.boolean().optional().describe('Restart it from the beginning if its node is lost'),
+  }),
+  { env: 'VariableInput', directories: 'DirectoryInput' },
+);
+export type RunProgramInput = InstanceType<typeof RunProgramInput>;

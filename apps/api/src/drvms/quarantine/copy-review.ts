@@ -63,14 +63,14 @@ export class CopyReview {
     const adoption = await lastAdoptionOf(this.database.unrestricted, drvmId);
     const copy = await describeCopy(link, drvmId);
     if (copy === null) return 'erase';
-    const found = { drvmId, nodeId: link.nodeId, generation: copy?.spec?.generation ?? generation, copy };
+    const found = { drvmId, nodeId: link.nodeId, generation: copy.spec?.generation ?? generation, copy };
     const verdict = await this.verdicts.judge(found);
     if (verdict === 'erase') {
       this.#logger.log(`erasing the deleted copy of DRVM ${drvmId} on ${link.nodeName}`);
       // Not awaited: a large folder takes longer than the node's heartbeats may wait. A failure is retried at the next review.
       link
         .call('drvm.delete', { drvmId }, AGENT_CALL)
-        .then(() => copy?.spec?.linux && deleteLeftPoolFolder(this.database.unrestricted, link, drvmId))
+        .then(() => copy.spec?.linux && deleteLeftPoolFolder(this.database.unrestricted, link, drvmId))
         .catch((error: Error) => this.#logger.warn(error.message));
     } else if (verdict !== 'current' && !(await this.#quarantine(found, verdict, state, adoption))) {
       return this.#settle(link, container);
@@ -88,11 +88,11 @@ export class CopyReview {
     const details = {
       reason,
       state,
-      name: copy?.spec?.drvmName,
-      tenant: copy?.spec?.definition?.tenant,
+      name: copy.spec?.drvmName,
+      tenant: copy.spec?.definition?.tenant,
       role: roleOf(copy),
-      folder: copy?.folder,
-      linuxNumber: copy?.spec?.linux?.number,
+      folder: copy.folder,
+      linuxNumber: copy.spec?.linux?.number,
     };
     return this.database.system(async (tx) => {
       // This waits for an adoption in progress, which has locked the row.

@@ -17,7 +17,7 @@ export interface FoundCopy {
   drvmId: string;
   nodeId: string;
   generation: number;
-  copy: StoredCopy | undefined;
+  copy: StoredCopy;
 }
 
 /**
@@ -50,7 +50,7 @@ export class CopyVerdicts {
   async mayErase(agent: AgentCalls, drvmId: string): Promise<boolean> {
     const copy = await describeCopy(agent, drvmId);
     if (copy === null) return true;
-    const found = { drvmId, nodeId: agent.nodeId, generation: copy?.spec?.generation ?? 0, copy };
+    const found = { drvmId, nodeId: agent.nodeId, generation: copy.spec?.generation ?? 0, copy };
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     if (await this.#isNewer(found, drvm)) return false;
     return (
@@ -62,7 +62,7 @@ export class CopyVerdicts {
     const { generation } = found;
     if (generation <= (drvm?.adoptedGeneration ?? 0)) return false;
     if (await this.history.isForeign(generation)) {
-      if (found.copy?.spec) await this.history.recordRestore(generation);
+      if (found.copy.spec) await this.history.recordRestore(generation);
       return true;
     }
     const slice = sliceOf(drvm, found);
@@ -72,7 +72,7 @@ export class CopyVerdicts {
   /** A running container that was only restarted, or has lent or borrowed, since the dump needs no operator, nor one whose lease was extended. */
   async #catchUp(found: FoundCopy, drvm: SpecifiedDrvm): Promise<boolean> {
     const slice = sliceOf(drvm, found);
-    const { spec, wanted } = found.copy ?? {};
+    const { spec, wanted } = found.copy;
     if (!spec?.definition || !slice?.certificate || wanted !== drvm.wantedState) return false;
     if (!isDeepStrictEqual(configurationOf(spec), configurationOf(specOf(drvm, slice.index)))) return false;
     if (unconfirmedShares(drvm.shares, spec).length > 0) return false;
@@ -106,15 +106,15 @@ export class CopyVerdicts {
       where: {
         drvmId,
         isHeld: false,
-        OR: [{ nodeId: null }, { nodeId, sliceIndex: copy?.index ?? undefined }],
+        OR: [{ nodeId: null }, { nodeId, sliceIndex: copy.index ?? undefined }],
       },
     });
     if (tombstones.length === 0) return drvm ? 'detached' : 'unknown';
     if (tombstones.some((tombstone) => tombstone.nodeId === null)) return 'erase';
-    if (copy?.extents && !(await this.#hasAllExtents(drvm))) return drvm ? 'detached' : 'unknown';
-    if (copy?.hasFiles === false) return 'erase';
+    if (copy.extents && !(await this.#hasAllExtents(drvm))) return drvm ? 'detached' : 'unknown';
+    if (!copy.hasFiles) return 'erase';
     if (!drvm) return 'unknown';
-    const epoch = copy?.home?.epoch ?? 0;
+    const epoch = copy.home?.epoch ?? 0;
     if (roleOf(copy) === 'primary' && epoch >= drvm.homeEpoch) return 'detached';
     const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex);
     if (!primary || primary.nodeId === nodeId || epoch > drvm.homeEpoch) return 'superseded';
@@ -123,7 +123,7 @@ export class CopyVerdicts {
       .reach(primary.nodeId)
       .then((agent) => describeCopy(agent, drvmId))
       .catch(() => null);
-    return there === undefined || there?.hasFiles ? 'erase' : 'superseded';
+    return there?.hasFiles ? 'erase' : 'superseded';
   }
 
   /** Whether the primary says that each extent has a good copy on the DRVM's present nodes. */
@@ -137,7 +137,7 @@ export class CopyVerdicts {
 }
 
 const sliceOf = (drvm: SpecifiedDrvm | null, { nodeId, copy }: FoundCopy) =>
-  drvm?.slices.find((slice) => slice.nodeId === nodeId && slice.index === (copy?.index ?? slice.index));
+  drvm?.slices.find((slice) => slice.nodeId === nodeId && slice.index === (copy.index ?? slice.index));
 
 /** A spec without what changes in ordinary operation. */
 function configurationOf(spec: ContainerSpec): unknown {

@@ -1,9 +1,9 @@
 import { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { OptionalArg, ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { fromZod } from '../../platform/http/problem.filter.js';
 import { AdoptionRequest, AdoptionService } from './adoption.service.js';
 import { QuarantineService } from './quarantine.service.js';
 
@@ -13,8 +13,6 @@ const QuarantinedCopyObject = objectType(
 );
 
 const AdoptedDrvmObject = objectType('AdoptedDrvm', AdoptedDrvm);
-
-const OPTIONAL = { type: () => String, nullable: true };
 
 @Resolver()
 export class QuarantineResolver {
@@ -32,25 +30,17 @@ export class QuarantineResolver {
   adoptQuarantined(
     @Changer() actor: Actor,
     @Args('drvm') drvm: string,
-    @Args('tenant', OPTIONAL) tenant: string | null,
-    @Args('name', OPTIONAL) name: string | null,
-    @Args('partial', { type: () => Boolean, defaultValue: false }) partial: boolean,
+    @ParsedArgs(AdoptionRequest) request: AdoptionRequest,
   ): Promise<AdoptedDrvm> {
-    const request = AdoptionRequest.safeParse({
-      tenant: tenant ?? undefined,
-      name: name ?? undefined,
-      partial,
-    });
-    if (!request.success) throw fromZod(request.error);
-    return this.adoption.adopt(actor, drvm, request.data);
+    return this.adoption.adopt(actor, drvm, request);
   }
 
   @Mutation(() => [QuarantinedCopyObject], { description: 'Erases the quarantined copies of a DRVM' })
   purgeQuarantined(
     @Changer() actor: Actor,
     @Args('drvm') drvm: string,
-    @Args('node', OPTIONAL) node: string | null,
+    @OptionalArg('node', String) node?: string,
   ): Promise<QuarantinedCopy[]> {
-    return this.copies.purge(actor, drvm, { node: node ?? undefined });
+    return this.copies.purge(actor, drvm, { node });
   }
 }

@@ -71,11 +71,8 @@ export class QuarantineService {
   async #requireStillQuarantined({ drvmId, nodeId, node }: Row): Promise<void> {
     const copy = await describeCopy(await this.links.reach(nodeId, node.name), drvmId);
     if (copy === null) return;
-    if (
-      (await this.verdicts.judge({ drvmId, nodeId, generation: copy?.spec?.generation ?? 0, copy })) !==
-      'current'
-    )
-      return;
+    const found = { drvmId, nodeId, generation: copy.spec?.generation ?? 0, copy };
+    if ((await this.verdicts.judge(found)) !== 'current') return;
     throw new DrvsError('StateConflict', msg`the copy on ${node.name} is in use again`, {
       hint: 'See `drvs quarantine list`.',
     });

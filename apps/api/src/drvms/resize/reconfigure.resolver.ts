@@ -1,28 +1,29 @@
 import { LoanView } from '@drvs/contracts';
-import { Args, Field, Float, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Mutation, Query, Resolver } from '@nestjs/graphql';
+import { z } from 'zod';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, InputArg, OptionalArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { objectType } from '../../platform/graphql/derived-types.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { CeilingInput, Plan } from '../placement/placement.types.js';
 import { LoansService } from './loans.service.js';
 import { ResizeService } from './resize.service.js';
 import { ResizeDrvm } from './resize-request.js';
 
-@InputType({ description: 'New totals for the DRVM; omitted fields are unchanged' })
-class ResizeDrvmInput {
-  @Field(() => Float, { nullable: true }) cpu?: number;
-  @Field(() => Int, { nullable: true }) memoryMiB?: number;
-  @Field(() => Int, { nullable: true }) diskGiB?: number;
-  @Field(() => Int, { nullable: true }) networkMbps?: number;
-  @Field(() => CeilingInput, { nullable: true, description: 'The totals up to which it may borrow' })
-  ceiling?: CeilingInput;
-  @Field(() => Int, { nullable: true, description: 'The number of nodes' }) nodeCount?: number;
-  @Field(() => [String], { nullable: true, description: 'Nodes to add' }) addNodes?: string[];
-  @Field(() => [String], { nullable: true, description: 'Nodes to remove' }) removeNodes?: string[];
-}
+const ResizeDrvmInput = inputType(
+  'ResizeDrvmInput',
+  ResizeDrvm.omit({ nodes: true, dryRun: true })
+    .extend({
+      ceiling: CeilingInput.schema.optional().describe('The totals up to which it may borrow'),
+      nodeCount: z.int().optional().describe('The number of nodes'),
+      addNodes: z.array(z.string()).optional().describe('Nodes to add'),
+      removeNodes: z.array(z.string()).optional().describe('Nodes to remove'),
+    })
+    .describe('New totals for the DRVM; omitted fields are unchanged'),
+);
+type ResizeDrvmInput = InstanceType<typeof ResizeDrvmInput>;
 
 const Loan = objectType('Loan', LoanView);
 
@@ -37,20 +38,20 @@ export class ReconfigureResolver {
   @Mutation(() => Operation, {
     description: 'Resizes a DRVM or changes its nodes while it runs',
   })
-  async resizeDrvm(
+  resizeDrvm(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('input') input: ResizeDrvmInput,
-    @Args('generation', { type: () => Int, nullable: true }) generation?: number,
+    @InputArg(ResizeDrvmInput) input: ResizeDrvmInput,
+    @GenerationArg() generation: number | null,
   ): Promise<Operation> {
-    return operationObject(await this.resizes.resize(actor, id, resizeOf(input), generation ?? null));
+    return this.resizes.resize(actor, id, resizeOf(input), generation);
   }
 
   @Mutation(() => Plan, { description: 'Plans a resize; nothing is changed' })
   planResize(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('input') input: ResizeDrvmInput,
+    @InputArg(ResizeDrvmInput) input: ResizeDrvmInput,
   ): Promise<Plan> {
     return this.resizes.plan(actor, id, resizeOf(input), null);
   }
@@ -61,20 +62,14 @@ export class ReconfigureResolver {
   })
   loanList(
     @Reader() actor: Actor,
-    @Args('node', { type: () => String, nullable: true }) node?: string,
-    @Args('drvm', { type: () => String, nullable: true }) drvm?: string,
+    @OptionalArg('node', String) node?: string,
+    @OptionalArg('drvm', String) drvm?: string,
   ): Promise<LoanView[]> {
-    return this.loans.list(actor, { node: node ?? undefined, drvm: drvm ?? undefined });
+    return this.loans.list(actor, { node, drvm });
   }
 }
 
-function resizeOf({ nodeCount, addNodes, removeNodes, ceiling, ...rest }: ResizeDrvmInput): ResizeDrvm {
+function resizeOf({ nodeCount, addNodes, removeNodes, ...rest }: ResizeDrvmInput): ResizeDrvm {
   const named = addNodes || removeNodes ? { add: addNodes ?? [], remove: removeNodes ?? [] } : undefined;
-  return ResizeDrvm.parse(
-    withoutNulls({
-      ...rest,
-      nodes: named ?? nodeCount,
-      ceiling: ceiling ? withoutNulls({ ...ceiling }) : undefined,
-    }),
-  );
+  return ResizeDrvm.parse(withoutNulls({ ...rest, nodes: named ?? nodeCount }));
 }

@@ -1,19 +1,17 @@
 import { ErrorTextsView, ImportRowView, ImportView, TemplateView } from '@drvs/contracts';
-import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
-import { operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { OptionalArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
+import { inputType, jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { parseJson } from '../../platform/http/valid-input.js';
 import { DrvmCreationService } from '../lifecycle/drvm-creation.service.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
 import { DrvmOperation } from '../lifecycle/drvms.types.js';
 import { requestParts } from '../placement/create-drvm-input.js';
-import { LeaseInput } from '../placement/placement.types.js';
+import { CreateDrvmInput } from '../placement/placement.types.js';
 import { Import, NewTemplate, TemplateChange } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
 
@@ -36,17 +34,21 @@ type ImportRow = InstanceType<typeof ImportRow>;
 const ImportResult = objectType('ImportResult', ImportView.extend({ rows: z.array(ImportRow.schema) }));
 type ImportResult = InstanceType<typeof ImportResult>;
 
-@InputType()
-class ImportRowInput {
-  @Field() name!: string;
-  @Field(() => String, { nullable: true }) tenant?: string;
-  @Field(() => String, { nullable: true }) owner?: string;
-  @Field(() => Float, { nullable: true }) cpu?: number;
-  @Field(() => Int, { nullable: true }) memoryMiB?: number;
-  @Field(() => Int, { nullable: true }) diskGiB?: number;
-  @Field(() => Int, { nullable: true }) networkMbps?: number;
-  @Field(() => LeaseInput, { nullable: true }) lease?: LeaseInput;
-}
+const ImportRowInput = inputType(
+  'ImportRowInput',
+  CreateDrvmInput.schema
+    .pick({
+      name: true,
+      tenant: true,
+      owner: true,
+      cpu: true,
+      memoryMiB: true,
+      diskGiB: true,
+      networkMbps: true,
+      lease: true,
+    })
+    .partial({ cpu: true, memoryMiB: true }),
+);
 
 @Resolver()
 export class TemplatesResolver {
@@ -69,9 +71,7 @@ export class TemplatesResolver {
     @OptionalArg('tenant', ID) tenant?: string,
     @OptionalArg('description', String) description?: string,
   ): Promise<Template> {
-    const template = NewTemplate.parse(
-      withoutNulls({ name, tenant, description, body: parseJson(body, 'body') }),
-    );
+    const template = NewTemplate.parse({ name, tenant, description, body: parseJson(body, 'body') });
     return templateObject(await this.templates.create(actor, template));
   }
 
@@ -111,11 +111,7 @@ export class TemplatesResolver {
       actor.role === 'member'
         ? await this.creation.createOwn(actor, await this.templates.ownRequestOf(actor, template, over))
         : await this.creation.create(actor, await this.templates.requestOf(actor, template, over));
-    return {
-      drvm: await this.reads.requireDrvm(actor, drvm.id),
-      operation: operationObject(operation),
-      warnings,
-    };
+    return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation, warnings };
   }
 
   @Mutation(() => [ImportRow], {
@@ -125,7 +121,7 @@ export class TemplatesResolver {
   async importDrvms(
     @Changer() actor: Actor,
     @Args('template') template: string,
-    @Args('rows', { type: () => [ImportRowInput] }) rows: ImportRowInput[],
+    @Args('rows', { type: () => [ImportRowInput] }) rows: object[],
     @Args('dryRun', { type: () => Boolean, defaultValue: false }) dryRun: boolean,
   ): Promise<ImportRow[]> {
     const lines = Import.parse({ rows: rows.map(requestParts), dryRun });

@@ -1,10 +1,10 @@
 import { AccountLinkView, NewAccountLinkView } from '@drvs/contracts';
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg, ParsedArg } from '../../platform/graphql/arguments.js';
+import { ParsedArg, ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { portalUrlOf } from '../../platform/http/base-path.js';
 import type { GraphqlContext } from '../auth/graphql-session.js';
 import { LinksService, LinkToken, LinkUse, NewLink, ResetRequest } from './links.service.js';
@@ -36,10 +36,9 @@ export class LinksResolver {
 
   @Mutation(() => Boolean, { description: 'True whether or not the account exists; needs no authentication' })
   async requestPasswordReset(
-    @Args('name') name: string,
-    @OptionalArg('language', String) language?: string,
+    @ParsedArgs(ResetRequest) request: z.infer<typeof ResetRequest>,
   ): Promise<boolean> {
-    await this.links.requestReset(ResetRequest.parse(withoutNulls({ name, language })));
+    await this.links.requestReset(request);
     return true;
   }
 
@@ -52,10 +51,9 @@ export class LinksResolver {
     description: 'Sets the password, without signing in; needs no authentication',
   })
   useAccountLink(
-    @Args('token') token: string,
-    @Args('password') password: string,
+    @ParsedArgs(LinkUse) request: z.infer<typeof LinkUse>,
     @Context() { session }: GraphqlContext,
   ): Promise<AccountLinkView> {
-    return this.links.use(LinkUse.parse({ token, password }), session.request.ip);
+    return this.links.use(request, session.request.ip);
   }
 }

@@ -1,13 +1,12 @@
 import { QuotaRequestView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg, withoutNullFields } from '../../platform/graphql/arguments.js';
+import { OptionalArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import { type Connection, connection, connectionOf } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs } from '../../platform/graphql/state-args.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { QuotaInput } from '../tenants/tenants.types.js';
 import {
   NewQuotaRequest,
@@ -42,7 +41,7 @@ export class QuotaRequestsResolver {
     @Args('reason') reason: string,
     @OptionalArg('tenant', String, "Default: the caller's tenant") tenant?: string,
   ): Promise<QuotaRequestView> {
-    return this.requests.ask(actor, NewQuotaRequest.parse(withoutNullFields({ more, reason, tenant })));
+    return this.requests.ask(actor, NewQuotaRequest.parse(withoutNulls({ more, reason, tenant })));
   }
 
   @Mutation(() => QuotaRequest)
@@ -52,7 +51,7 @@ export class QuotaRequestsResolver {
     @OptionalArg('granted', QuotaInput, 'Default: the whole request') granted?: QuotaInput,
     @OptionalArg('answer', String) answer?: string,
   ): Promise<QuotaRequestView> {
-    return this.requests.approve(actor, id, QuotaApproval.parse(withoutNullFields({ granted, answer })));
+    return this.requests.approve(actor, id, QuotaApproval.parse(withoutNulls({ granted, answer })));
   }
 
   @Mutation(() => QuotaRequest)

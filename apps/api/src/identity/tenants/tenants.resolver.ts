@@ -1,6 +1,6 @@
 import { Args, Float, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { GenerationArg, OptionalArg } from '../../platform/graphql/arguments.js';
+import { GenerationArg, OptionalArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -9,7 +9,6 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
 import { DeviceLimit, DeviceLimitInput, QuotaInput, Tenant, TenantConnection } from './tenants.types.js';
 
@@ -69,7 +68,7 @@ export class TenantsResolver {
     @OptionalArg('allowedDvos', [String]) allowedDvos?: string[],
   ): Promise<Tenant> {
     const limits = devices && Object.fromEntries(devices.map(({ type, quota }) => [type, quota ?? null]));
-    const change = TenantChange.parse(withoutNulls({ weight, devices: limits, allowedDvos }));
+    const change = TenantChange.parse({ weight, devices: limits, allowedDvos });
     return this.tenants.change(actor, tenant, change, generation);
   }
 }

@@ -1,6 +1,8 @@
 import { NewTokenView, TokenView } from '@drvs/contracts';
-import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -11,25 +13,12 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewToken, TokensService } from './tokens.service.js';
 
 const Token = objectType('Token', TokenView);
 
 const NewTokenObject = objectType('NewTokenObject', NewTokenView);
 const TokenConnection = connectionOf(Token);
-
-@ArgsType()
-class NewTokenArgs {
-  @Field() name!: string;
-  @Field(() => String, { nullable: true, description: 'Required, except with drvm' }) role?: string;
-  @Field(() => ID, { nullable: true, description: 'The only DRVM that the token reaches' }) drvm?: string;
-  @Field(() => String, { nullable: true, description: 'With drvm: view, use (the default) or manage' })
-  access?: string;
-  @Field(() => String, { nullable: true }) tenant?: string;
-  @Field(() => Float, { nullable: true, description: 'Without it the token does not expire' })
-  expiresInDays?: number;
-}
 
 @Resolver()
 export class TokensResolver {
@@ -41,8 +30,11 @@ export class TokensResolver {
   }
 
   @Mutation(() => NewTokenObject)
-  createToken(@Changer() actor: Actor, @Args() input: NewTokenArgs): Promise<NewTokenView> {
-    return this.tokens.create(actor, NewToken.parse(withoutNulls(input)));
+  createToken(
+    @Changer() actor: Actor,
+    @ParsedArgs(NewToken, { drvm: ID }) input: z.infer<typeof NewToken>,
+  ): Promise<NewTokenView> {
+    return this.tokens.create(actor, input);
   }
 
   @Mutation(() => ID, { description: 'Returns the id of the revoked token' })

@@ -1,6 +1,8 @@
 import { TotpSetupView } from '@drvs/contracts';
 import { Args, Context, Mutation, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import type { GraphqlContext } from '../auth/graphql-session.js';
@@ -17,24 +19,20 @@ export class TotpResolver {
     description: 'Starts setting up two-factor authentication; needs no session',
   })
   setUpTotp(
-    @Args('name') name: string,
-    @Args('password') password: string,
+    @ParsedArgs(TotpSetup) request: z.infer<typeof TotpSetup>,
     @Context() { session }: GraphqlContext,
   ): Promise<TotpSetupView> {
-    return this.totp.setUp(TotpSetup.parse({ name, password }), session.request.ip);
+    return this.totp.setUp(request, session.request.ip);
   }
 
   @Mutation(() => [String], {
     description: 'Confirms the secret with a first code; returns the recovery codes',
   })
   async enableTotp(
-    @Args('name') name: string,
-    @Args('password') password: string,
-    @Args('code') code: string,
+    @ParsedArgs(TotpConfirmation) request: z.infer<typeof TotpConfirmation>,
     @Context() { session }: GraphqlContext,
   ): Promise<string[]> {
-    const confirmation = TotpConfirmation.parse({ name, password, code });
-    return (await this.totp.enable(confirmation, session.request.ip)).recoveryCodes;
+    return (await this.totp.enable(request, session.request.ip)).recoveryCodes;
   }
 
   @Mutation(() => [String], { description: 'Replaces your recovery codes' })

@@ -2,7 +2,7 @@ import { ErrorTextsView, RestrictionView, RosterRowView, RosterView, UserView } 
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { ParsedArg } from '../../platform/graphql/arguments.js';
+import { ParsedArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -12,7 +12,6 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { CourseAccountsService, RestrictionRequest } from './course-accounts.service.js';
 import { RosterImport, RosterService } from './roster.service.js';
 import { NewUser, UserChange } from './user-input.js';

@@ -2,11 +2,10 @@ import { ApplicationJob, ApplicationView, StartProgressView } from '@drvs/contra
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { OptionalArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { portalUrlOf } from '../../platform/http/base-path.js';
 import { ApplicationsService } from './applications.service.js';
 

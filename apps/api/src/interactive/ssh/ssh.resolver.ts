@@ -1,7 +1,8 @@
 import { SshKeyView, SshServerView } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { OptionalArg, ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
@@ -31,10 +32,9 @@ export class SshResolver {
   @Mutation(() => Key)
   addSshKey(
     @Changer() actor: Actor,
-    @Args('key') key: string,
-    @OptionalArg('name', String) name?: string,
+    @ParsedArgs(NewSshKey) key: z.infer<typeof NewSshKey>,
   ): Promise<SshKeyView> {
-    return this.keys.add(actor, NewSshKey.parse({ key, name: name }));
+    return this.keys.add(actor, key);
   }
 
   @Mutation(() => ID, { description: 'Its connections end' })

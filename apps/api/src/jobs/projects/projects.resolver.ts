@@ -1,12 +1,11 @@
 import { ProjectTerms, ProjectView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { ParsedArg } from '../../platform/graphql/arguments.js';
+import { ParsedArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { BASE_ARGUMENT } from '../../platform/graphql/merge-edits.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { ProjectsService } from './projects.service.js';
 
 const Project = objectType('Project', ProjectView);

@@ -12,7 +12,7 @@ import {
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg, ParsedArg } from '../../platform/graphql/arguments.js';
+import { OptionalArg, ParsedArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -23,7 +23,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { JobOverviewService } from './job-overview.service.js';
 import { JobOutputQuery, JobQueueService } from './job-queue.service.js';

@@ -1,10 +1,12 @@
 import { parseInstant } from '@drvs/input';
-import { Args, ArgsType, Context, Field, Int, Query, Resolver, Subscription } from '@nestjs/graphql';
+import { Args, Context, Query, Resolver, Subscription } from '@nestjs/graphql';
+import { z } from 'zod';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import { live } from '../../identity/auth/graphql-subscription.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import { changes } from '../../platform/graphql/changes.js';
 import { Reader } from '../../platform/graphql/current-actor.js';
 import { foundPage } from '../../platform/graphql/found-page.js';
@@ -14,24 +16,11 @@ import { ClusterMap, NodePage } from './cluster-map.types.js';
 const NODES_SHOWN = 50;
 const MAX_NODES_SHOWN = 200;
 
-@ArgsType()
-class ClusterMapArgs {
-  @Field(() => String, { nullable: true, description: 'A part of the name of a node, or of a DRVM on it' })
-  words?: string;
-  @Field(() => Int, { nullable: true, description: 'The number of matches to skip' }) after?: number;
-  @Field(() => Int, {
-    nullable: true,
-    description: `At most ${MAX_NODES_SHOWN}; default ${NODES_SHOWN}`,
-  })
-  first?: number;
-}
-
-@ArgsType()
-class ClusterAtArgs extends ClusterMapArgs {
-  @Field(() => String, { description: 'ISO 8601' }) at!: string;
-}
-
-const MapSearchOf = foundPage({ wordsLength: 100, first: NODES_SHOWN, maxFirst: MAX_NODES_SHOWN });
+const Search = foundPage(
+  z.string().max(100).describe('A part of the name of a node, or of a DRVM on it'),
+  NODES_SHOWN,
+  MAX_NODES_SHOWN,
+);
 
 /** Nodes, and what happens. */
 @Resolver()
@@ -42,20 +31,24 @@ export class ClusterMapResolver {
   ) {}
 
   @Query(() => ClusterMap)
-  clusterMap(@Reader() actor: Actor, @Args() search: ClusterMapArgs): Promise<ClusterMap> {
-    return this.maps.map(actor, MapSearchOf.parse(search));
+  clusterMap(@Reader() actor: Actor, @ParsedArgs(Search) search: MapSearch): Promise<ClusterMap> {
+    return this.maps.map(actor, search);
   }
 
   @Query(() => NodePage, { description: 'The nodes of `clusterMap`, without the totals of the cluster' })
-  nodePage(@Reader() actor: Actor, @Args() search: ClusterMapArgs): Promise<NodePage> {
-    return this.maps.page(actor, MapSearchOf.parse(search));
+  nodePage(@Reader() actor: Actor, @ParsedArgs(Search) search: MapSearch): Promise<NodePage> {
+    return this.maps.page(actor, search);
   }
 
   @Query(() => ClusterMap, {
     description: 'The map at a past time, as far as telemetry recorded it',
   })
-  clusterAt(@Reader() actor: Actor, @Args() { at, ...search }: ClusterAtArgs): Promise<ClusterMap> {
-    return this.maps.mapAt(actor, parseInstant(at), MapSearchOf.parse(search));
+  clusterAt(
+    @Reader() actor: Actor,
+    @Args('at', { description: 'ISO 8601' }) at: string,
+    @ParsedArgs(Search) search: MapSearch,
+  ): Promise<ClusterMap> {
+    return this.maps.mapAt(actor, parseInstant(at), search);
   }
 
   @Subscription(() => ClusterMap, {
@@ -65,10 +58,9 @@ export class ClusterMapResolver {
   })
   clusterMapLive(
     @Context() context: GraphqlContext,
-    @Args() search: ClusterMapArgs,
+    @ParsedArgs(Search) search: MapSearch,
   ): AsyncIterableIterator<ClusterMap> {
-    const asked: MapSearch = MapSearchOf.parse(search);
-    return live(context, (actor, signal) => changes(() => this.maps.map(actor, asked), signal));
+    return live(context, (actor, signal) => changes(() => this.maps.map(actor, search), signal));
   }
 
   @Subscription(() => [Node], {

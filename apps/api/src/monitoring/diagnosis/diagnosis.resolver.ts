@@ -1,7 +1,8 @@
 import { DiagnosisView } from '@drvs/contracts';
 import { Mutation, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { DiagnosisRequest, DiagnosisService } from './diagnosis.service.js';
@@ -17,8 +18,8 @@ export class DiagnosisResolver {
   })
   diagnose(
     @Changer() actor: Actor,
-    @OptionalArg('moveIn', String, DiagnosisRequest.shape.moveIn.description) moveIn?: string,
+    @ParsedArgs(DiagnosisRequest) request: z.infer<typeof DiagnosisRequest>,
   ): Promise<DiagnosisView> {
-    return this.service.diagnose(actor, DiagnosisRequest.parse({ moveIn: moveIn }));
+    return this.service.diagnose(actor, request);
   }
 }

@@ -1,6 +1,7 @@
 import { NewWebhookView, WebhookDeliveryView, WebhookTestView, WebhookView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { ParsedArg } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -12,7 +13,6 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DELIVERY_STATES, NewWebhook, WebhookChange, WebhooksService } from './webhooks.service.js';
 
 const Webhook = objectType('Webhook', WebhookView);
@@ -24,10 +24,8 @@ const WebhookDelivery = objectType('WebhookDelivery', WebhookDeliveryView, { web
 const WebhookTest = objectType('WebhookTest', WebhookTestView);
 
 const NewWebhookInput = inputType('NewWebhookInput', NewWebhook);
-type NewWebhookInput = InstanceType<typeof NewWebhookInput>;
 
 const WebhookChangeInput = inputType('WebhookChangeInput', WebhookChange);
-type WebhookChangeInput = InstanceType<typeof WebhookChangeInput>;
 
 const WebhookConnection = connectionOf(Webhook);
 const WebhookDeliveryConnection = connectionOf(WebhookDelivery);
@@ -61,18 +59,18 @@ export class WebhooksResolver {
   @Mutation(() => NewWebhookObject)
   createWebhook(
     @Changer() actor: Actor,
-    @Args('input', { type: () => NewWebhookInput }) input: NewWebhookInput,
+    @ParsedArg('input', NewWebhookInput) input: NewWebhook,
   ): Promise<NewWebhookView> {
-    return this.webhooks.create(actor, NewWebhook.parse(withoutNulls(input)));
+    return this.webhooks.create(actor, input);
   }
 
   @Mutation(() => Webhook)
   changeWebhook(
     @Changer() actor: Actor,
     @IdArg('id') id: string,
-    @Args('input', { type: () => WebhookChangeInput }) input: WebhookChangeInput,
+    @ParsedArg('input', WebhookChangeInput) input: WebhookChange,
   ): Promise<WebhookView> {
-    return this.webhooks.change(actor, id, WebhookChange.parse(withoutNulls(input)));
+    return this.webhooks.change(actor, id, input);
   }
 
   @Mutation(() => ID, { description: 'Returns the id of the deleted webhook' })

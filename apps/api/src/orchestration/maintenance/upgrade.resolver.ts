@@ -1,6 +1,6 @@
 import { UpgradePlanView } from '@drvs/contracts';
 import { Mutation, Query, Resolver } from '@nestjs/graphql';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { OptionalArg, ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
@@ -30,10 +30,10 @@ export class UpgradeResolver {
   @Mutation(() => Operation, {
     description: "Upgrades the nodes to the API's version, one at a time, or resumes the unfinished upgrade",
   })
-  async upgradeNodes(
+  upgradeNodes(
     @Changer() actor: Actor,
     @ParsedArg('input', UpgradeInput) input: UpgradeRequest,
   ): Promise<Operation> {
-    return operationObject(await this.upgrades.run(actor, input));
+    return this.upgrades.run(actor, input);
   }
 }

@@ -1,8 +1,8 @@
 import type { PlannerSettingsView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import { withoutNulls } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { PlannerChange } from './planner-settings.js';
 import { PlannerSettings as PlannerSettingsService } from './planner-settings.service.js';
 import { ChangePlannerInput, PlannerSettings, PolicyValueInput } from './plans.types.js';
@@ -21,13 +21,11 @@ export class PlannerSettingsResolver {
     @Changer() actor: Actor,
     @Args('input') { modes, policy, windows, generation }: ChangePlannerInput,
   ): Promise<PlannerSettings> {
-    const change = PlannerChange.parse(
-      withoutNulls({
-        modes: modes && Object.fromEntries(modes.map(({ kind, mode }) => [kind, mode])),
-        policy: policy && nested(policy),
-        windows: windows?.map(withoutNulls),
-      }),
-    );
+    const change = PlannerChange.parse({
+      modes: modes ? Object.fromEntries(modes.map(({ kind, mode }) => [kind, mode])) : undefined,
+      policy: policy ? nested(policy) : undefined,
+      windows: windows?.map(withoutNulls),
+    });
     return settingsObject(await this.settings.change(actor, change, generation ?? null));
   }
 }

@@ -2,9 +2,9 @@ import { type DrainPreviewView, DrvsError, msg, RESTORE_MODES } from '@drvs/cont
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { OptionalArg } from '../../platform/graphql/arguments.js';
+import { OptionalArg, withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -14,7 +14,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { orNull } from '../../platform/graphql/or-null.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrainPreviewService } from './drain-preview.service.js';
 import { DrainsService } from './drains.service.js';
 import { PlanAdmission } from './plan-admission.js';
@@ -82,31 +81,31 @@ export class PlansResolver {
   }
 
   @Mutation(() => Operation)
-  async applyPlan(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.admission.apply(actor, id));
+  applyPlan(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return this.admission.apply(actor, id);
   }
 
   @Mutation(() => Operation, {
     description: "Moves a DRVM's slices that violate its placement rules; other DRVMs do not move",
   })
-  async mendDrvmRules(@Changer() actor: Actor, @IdArg('drvm') drvm: string): Promise<Operation> {
-    return operationObject(await this.plans.repairRules(actor, drvm));
+  mendDrvmRules(@Changer() actor: Actor, @IdArg('drvm') drvm: string): Promise<Operation> {
+    return this.plans.repairRules(actor, drvm);
   }
 
   @Mutation(() => Operation, {
     description: 'Cordons a node and moves everything on it elsewhere',
   })
-  async drainNode(
+  drainNode(
     @Changer() actor: Actor,
     @Args('name') name: string,
     @OptionalArg('allowUnprotected', Boolean) allowUnprotected?: boolean,
   ): Promise<Operation> {
-    return operationObject(await this.drains.drain(actor, name, false, undefined, allowUnprotected));
+    return this.drains.drain(actor, name, false, undefined, allowUnprotected);
   }
 
   @Mutation(() => Operation, { description: 'Drains a node, and removes it permanently once it is empty' })
-  async retireNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Operation> {
-    return operationObject(await this.drains.drain(actor, name, true));
+  retireNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Operation> {
+    return this.drains.drain(actor, name, true);
   }
 
   @Mutation(() => Node, {
@@ -121,13 +120,13 @@ export class PlansResolver {
   @Mutation(() => Operation, {
     description: 'Uncordons a node. Modes: return (slices that a drain moved come back), stay, rebalance',
   })
-  async restoreNodeTo(
+  restoreNodeTo(
     @Changer() actor: Actor,
     @Args('name') name: string,
     @Args('mode', { defaultValue: 'return' }) mode: string,
   ): Promise<Operation> {
     const known = RESTORE_MODES.find((candidate) => candidate === mode);
-    if (known) return operationObject(await this.drains.restore(actor, name, known));
+    if (known) return this.drains.restore(actor, name, known);
     throw new DrvsError('InvalidInput', msg`there is no restore mode ${mode}`, {
       field: 'mode',
       hint: msg`One of ${RESTORE_MODES.join(', ')}.`,

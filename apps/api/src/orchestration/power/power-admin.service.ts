@@ -30,7 +30,6 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import type { PowerChange, PowerSwitch } from './power-requests.js';
 
@@ -84,7 +83,12 @@ export class PowerAdmin {
       const kept = isOther ? {} : (row.settings as Record<string, unknown>);
       const settings =
         change.settings !== undefined || isOther
-          ? checkedSettings(driver, withoutNulls({ ...kept, ...change.settings }))
+          ? checkedSettings(
+              driver,
+              Object.fromEntries(
+                Object.entries({ ...kept, ...change.settings }).filter(([, value]) => value !== null),
+              ),
+            )
           : kept;
       const data: Prisma.NodePowerUpdateManyMutationInput = {
         driver,

@@ -1,12 +1,11 @@
 import { NodePowerView, PowerModelView, PowerReadingView } from '@drvs/contracts';
-import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { z } from 'zod';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { GenerationArg, ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { fromZod } from '../../platform/http/problem.filter.js';
 import { parseJson } from '../../platform/http/valid-input.js';
 import { PowerAdmin } from './power-admin.service.js';
 import { PowerChange, PowerSwitch } from './power-requests.js';
@@ -21,6 +20,9 @@ const NodePower = objectType(
 type NodePower = InstanceType<typeof NodePower>;
 
 const PowerReading = objectType('PowerReading', PowerReadingView);
+
+const Json = jsonText().optional();
+const PowerArgs = PowerChange.extend({ settings: Json, secret: Json, model: Json });
 
 /** Power and energy of nodes. */
 @Resolver(() => NodePower)
@@ -44,19 +46,16 @@ export class PowerResolver {
   async setNodePower(
     @Changer() actor: Actor,
     @Args('node') node: string,
-    @Args('driver', { type: () => String, nullable: true }) driver?: string,
-    @Args('settings', { type: () => String, nullable: true }) settings?: string,
-    @Args('secret', { type: () => String, nullable: true }) secret?: string,
-    @Args('automatic', { type: () => Boolean, nullable: true }) automatic?: boolean,
-    @Args('model', { type: () => String, nullable: true }) model?: string,
-    @Args('generation', { type: () => Int, nullable: true }) generation?: number,
+    @ParsedArgs(PowerArgs) { settings, secret, model, ...rest }: z.infer<typeof PowerArgs>,
+    @GenerationArg() generation: number | null,
   ): Promise<NodePower> {
-    const change = {
-      ...withoutNulls({ driver, automatic, settings: json(settings, 'settings') }),
+    const change = PowerChange.parse({
+      ...rest,
+      settings: json(settings, 'settings') ?? undefined,
       secret: json(secret, 'secret'),
       model: json(model, 'model'),
-    };
-    return powerObject(await this.power.set(actor, node, parsed(PowerChange, change), generation ?? null));
+    });
+    return powerObject(await this.power.set(actor, node, change, generation));
   }
 
   @Mutation(() => PowerReading, {
@@ -70,15 +69,12 @@ export class PowerResolver {
     description:
       "on, or off for a drained node; with force set to the node's name, also off for one that is not drained",
   })
-  async switchNodePower(
+  switchNodePower(
     @Changer() actor: Actor,
     @Args('node') node: string,
-    @Args('power') power: string,
-    @Args('force', { type: () => String, nullable: true }) force?: string,
-    @Args('open', { type: () => Boolean, nullable: true }) open?: boolean,
+    @ParsedArgs(PowerSwitch) request: z.infer<typeof PowerSwitch>,
   ): Promise<Operation> {
-    const request = parsed(PowerSwitch, withoutNulls({ power, force, open }));
-    return operationObject(await this.power.switch(actor, node, request));
+    return this.power.switch(actor, node, request);
   }
 }
 
@@ -89,12 +85,5 @@ const powerObject = ({ settings, model, ...view }: NodePowerView): NodePower => 
   fullWatts: model.fullWatts,
 });
 
-function parsed<T extends z.ZodType>(schema: T, value: unknown): z.infer<T> {
-  const outcome = schema.safeParse(value);
-  if (outcome.success) return outcome.data;
-  throw fromZod(outcome.error);
-}
-
-function json(text: string | null | undefined, field: string): unknown {
-  return text == null ? undefined : parseJson(text, field);
-}
+const json = (text: string | undefined, field: string): unknown =>
+  text === undefined ? undefined : parseJson(text, field);

@@ -1,5 +1,5 @@
 import { Mutation, Resolver } from '@nestjs/graphql';
-import { Operation, operationObject } from '../../operations/operations.types.js';
+import { Operation } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { ParsedArg } from '../../platform/graphql/arguments.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
@@ -15,10 +15,10 @@ export class RefreshResolver {
   @Mutation(() => Operation, {
     description: 'Updates the runc, CRIU and QEMU that nodes have fetched, and the default guest image',
   })
-  async refreshNodes(
+  refreshNodes(
     @Changer() actor: Actor,
     @ParsedArg('input', RefreshNodesInput) input: RefreshRequest,
   ): Promise<Operation> {
-    return operationObject(await this.refreshes.start(actor, input));
+    return this.refreshes.start(actor, input);
   }
 }

@@ -2,6 +2,7 @@ import { ScheduleView } from '@drvs/contracts';
 import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
+import { withoutNulls } from '../../platform/graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -11,7 +12,6 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
-import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.service.js';
 
 const Schedule = objectType(
@@ -34,7 +34,6 @@ const { plan, cron } = ScheduleView.shape;
 const CreateScheduleInput = inputType('CreateScheduleInput', NewSchedule.extend({ plan, cron }), {
   plan: 'ScheduledPlanInput',
 });
-type CreateScheduleInput = InstanceType<typeof CreateScheduleInput>;
 
 const ChangeScheduleInput = inputType(
   'ChangeScheduleInput',
@@ -58,9 +57,9 @@ export class SchedulesResolver {
   @Mutation(() => Schedule)
   async createSchedule(
     @Changer() actor: Actor,
-    @Args('input', { type: () => CreateScheduleInput }) input: CreateScheduleInput,
+    @Args('input', { type: () => CreateScheduleInput }) input: object,
   ): Promise<Schedule> {
-    const request = NewSchedule.parse(withoutNulls({ ...input, plan: withoutNulls(input.plan) }));
+    const request = NewSchedule.parse(withoutNulls(input));
     return scheduleObject(await this.schedules.create(actor, request));
   }
 
@@ -68,9 +67,9 @@ export class SchedulesResolver {
   async changeSchedule(
     @Changer() actor: Actor,
     @Args('name') name: string,
-    @Args('input', { type: () => ChangeScheduleInput }) { generation, plan, ...input }: ChangeScheduleInput,
+    @Args('input', { type: () => ChangeScheduleInput }) { generation, ...input }: ChangeScheduleInput,
   ): Promise<Schedule> {
-    const change = ScheduleChange.parse(withoutNulls({ ...input, plan: plan && withoutNulls(plan) }));
+    const change = ScheduleChange.parse(withoutNulls(input));
     return scheduleObject(await this.schedules.change(actor, name, change, generation ?? null));
   }
 

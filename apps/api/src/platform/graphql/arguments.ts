@@ -1,6 +1,7 @@
 import type { Type } from '@nestjs/common';
 import { Args, Int, type ReturnTypeFuncValue } from '@nestjs/graphql';
 import type { z } from 'zod';
+import { argumentsType, type Overrides } from './derived-types.js';
 
 export const IntArg = (name: string, description?: string): ParameterDecorator =>
   Args(name, { type: () => Int, description });
@@ -27,12 +28,28 @@ export const GenerationArg = (): ParameterDecorator =>
 
 /** The counterpart of ParsedBody: an input object, parsed by the schema from which its type is derived. */
 export const ParsedArg = (name: string, input: Type & { schema: z.ZodType }): ParameterDecorator =>
-  Args(name, { type: () => input }, { transform: (value) => input.schema.parse(withoutNullFields(value)) });
+  Args(name, { type: () => input }, { transform: (value) => input.schema.parse(withoutNulls(value)) });
+
+/** An input object that the resolver turns into REST's body. */
+export const InputArg = (input: Type): ParameterDecorator => Args('input', { type: () => input });
+
+/** As ParsedArg, with one argument for each field of the schema. */
+export function ParsedArgs(schema: z.ZodObject, overrides: Overrides = {}): ParameterDecorator {
+  const type = argumentsType(schema, overrides);
+  const own = (all: object) =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => name in schema.shape));
+  return Args({ type: () => type }, { transform: (all) => schema.parse(withoutNulls(own(all))) });
+}
 
 /** GraphQL sends null for a field that REST leaves out, at any depth. */
-export function withoutNullFields(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutNullFields);
-  if (typeof value !== 'object' || value === null) return value;
-  const fields = Object.entries(value).filter(([, field]) => field !== null && field !== undefined);
-  return Object.fromEntries(fields.map(([name, field]) => [name, withoutNullFields(field)]));
+export function withoutNulls(input: object): Record<string, unknown> {
+  const fields = Object.entries(input).filter(([, field]) => field !== null && field !== undefined);
+  return Object.fromEntries(fields.map(([name, field]) => [name, cleaned(field)]));
 }
+
+const cleaned = (value: unknown): unknown =>
+  Array.isArray(value)
+    ? value.map(cleaned)
+    : typeof value === 'object' && value
+      ? withoutNulls(value)
+      : value;

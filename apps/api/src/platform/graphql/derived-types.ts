@@ -6,7 +6,7 @@
  */
 import { Amounts as AmountsView, ErrorTextsView, LocalizableView } from '@drvs/contracts';
 import type { Type } from '@nestjs/common';
-import { Field, Float, ID, InputType, Int, ObjectType } from '@nestjs/graphql';
+import { ArgsType, Field, Float, ID, InputType, Int, ObjectType } from '@nestjs/graphql';
 import { GraphQLScalarType } from 'graphql';
 import { z } from 'zod';
 
@@ -17,13 +17,14 @@ type FieldName<T> = T extends readonly (infer Item)[]
     : never;
 
 /** By field name, at any depth: the scalar to use, or the name of a nested type (by default parent name + field name). */
-type Overrides<Name extends PropertyKey = string> = Partial<Record<Name, GraphQLScalarType | string>>;
+export type Overrides<Name extends PropertyKey = string> = Partial<Record<Name, GraphQLScalarType | string>>;
 type Derived<Schema, Value> = Type<Value> & { schema: Schema };
 
 /** Types are remembered by the schema's definition, which `describe` keeps, so each schema is derived once. */
 const OUTPUT = { decorator: ObjectType, known: new Map<unknown, Type>() };
 const INPUT = { decorator: InputType, known: new Map<unknown, Type>() };
-type Direction = typeof OUTPUT | typeof INPUT;
+const ARGUMENTS = { decorator: () => ArgsType(), known: new Map<unknown, Type>() };
+type Direction = typeof OUTPUT | typeof INPUT | typeof ARGUMENTS;
 
 const LOCALIZABLE = new GraphQLScalarType({ name: 'Localizable', description: LocalizableView.description });
 
@@ -43,6 +44,10 @@ export function inputType<Schema extends z.ZodObject>(
 ): Derived<Schema, z.input<Schema>> {
   return Object.assign(derive(INPUT, name, schema, overrides as Overrides), { schema });
 }
+
+/** Declares one argument for each field. */
+export const argumentsType = (schema: z.ZodObject, overrides: Overrides): Type =>
+  derive(ARGUMENTS, 'Arguments', schema, overrides);
 
 function derive(direction: Direction, name: string, schema: z.ZodObject, overrides: Overrides): Type {
   const known = direction.known.get(schema.def);
@@ -66,7 +71,7 @@ function derive(direction: Direction, name: string, schema: z.ZodObject, overrid
       );
     const values = value instanceof z.ZodEnum ? `One of: ${value.options.join(', ')}` : undefined;
     Field(() => (isList ? [type] : type), {
-      nullable: isNullable || (hasDefault && direction === INPUT),
+      nullable: isNullable || (hasDefault && direction !== OUTPUT),
       description: [description, values].filter(Boolean).join('. ') || undefined,
     })(derived.prototype, field);
   }
