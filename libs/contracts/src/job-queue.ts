@@ -193,7 +193,7 @@ export const JobDrainPlan = z.object({
   saves: z.array(
     z.object({ job: z.int(), name: z.string(), user: z.string(), pids: z.array(z.int()), bytes: z.number() }),
   ),
-  waits: z.array(z.object({ pid: z.int(), reason: z.string() })),
+  waits: z.array(z.object({ pid: z.int(), reason: z.string(), reasonText: LocalizableView.optional() })),
 });
 export type JobDrainPlan = z.infer<typeof JobDrainPlan>;
 

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { type Localizable, msg } from './localizable/index.js';
 import type { ContainerContracts } from './method-contract.js';
+import { ErrorTextsView } from './views/common.js';
 
 /** A task that a suspension at shutdown could not save. */
 export const UnsavedTask = z.object({
@@ -51,7 +52,12 @@ export const SuspendMethods = {
 export type SuspendParams = z.infer<(typeof SuspendMethods)['system.suspend']['params']>;
 
 /** Why the primary cannot resume its image at present. It keeps the image and tries again. */
-export const ResumeRefusal = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
+export const ResumeRefusal = z.object({
+  code: z.string(),
+  message: z.string(),
+  hint: z.string().optional(),
+  texts: ErrorTextsView.optional(),
+});
 export type ResumeRefusal = z.infer<typeof ResumeRefusal>;
 
 /** For a suspended DRVM whose image is on a node that is absent. */

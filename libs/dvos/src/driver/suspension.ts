@@ -37,11 +37,11 @@ export function discardsImage(
   throw suspendedError(drvm);
 }
 
-export const refusalOf = (drvm: string, { code, message, hint }: DrvsError): ResumeRefusal => ({
-  code,
-  message: `${drvm} cannot resume: ${message}`,
-  hint: `${hint ?? 'Try again.'} Its programs are kept; \`drvs drvm stop ${drvm}\` ends them.`,
-});
+export function refusalOf(drvm: string, { code, texts }: DrvsError): ResumeRefusal {
+  const message = msg`${drvm} cannot resume: ${texts.message}`;
+  const hint = msg`${texts.hint ?? 'Try again.'} Its programs are kept; \`drvs drvm stop ${drvm}\` ends them.`;
+  return { code, message: String(message), hint: String(hint), texts: { message, hint } };
+}
 
 /** Gives `work` a signal that aborts at the deadline or with `closed`, and says in its error that the DRVM is not suspended. */
 export async function suspendWithin<T>(

@@ -1,6 +1,6 @@
 /** The rules of suspending a DRVM. Resuming is a start: the containers find the image by themselves. */
 
-import { DrvsError, msg, type ResumeRefusal, requireFeature } from '@drvs/contracts';
+import { DrvsError, msg, type ResumeRefusal, requireFeature, reviveMessage } from '@drvs/contracts';
 import { transferTimeMs } from '../../operations/transfer-time.js';
 import { suspendedError } from '../../platform/resources/suspended-error.js';
 import type { DrvmRow } from '../model/drvm-view.js';
@@ -50,5 +50,8 @@ export const programsLost = (drvm: string, reason: string): DrvsError =>
     hint: `Its files are intact. \`drvs events\` names the programs that ended or restarted.`,
   });
 
-export const resumeError = ({ code, message, hint }: ResumeRefusal): DrvsError =>
-  new DrvsError(code as DrvsError['code'], message, { hint, details: { reason: 'resume' } });
+export const resumeError = ({ code, message, hint, texts }: ResumeRefusal): DrvsError =>
+  new DrvsError(code as DrvsError['code'], reviveMessage(message, texts?.message), {
+    hint: hint && reviveMessage(hint, texts?.hint),
+    details: { reason: 'resume' },
+  });

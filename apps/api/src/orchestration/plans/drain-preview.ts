@@ -124,7 +124,8 @@ export async function previewDrain(
           moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ??
           whole;
         const check = checks.get(id)?.find((each) => each.pid === pid);
-        const obstacle = pinned ?? queue?.waits.find((each) => each.pid === pid)?.reason ?? null;
+        const wait = pinned === undefined ? queue?.waits.find((each) => each.pid === pid) : undefined;
+        const obstacle = pinned ?? wait?.reason ?? null;
         return {
           pid,
           command,
@@ -136,7 +137,7 @@ export async function previewDrain(
           pauseMs: move ? migrationCost([usedBytes], 0, 0, model).pauseMs : null,
           isChecked: check !== undefined,
           obstacle,
-          obstacleText: check?.obstacle ?? obstacle,
+          obstacleText: check?.obstacle ?? wait?.reasonText ?? obstacle,
         };
       });
       const moved = processes.filter(({ pid }) => queueMoves.some((move) => move.pid === pid));

@@ -17,6 +17,7 @@ import {
   type Localizable,
   msg,
   type ResumeRefusal,
+  reviveMessage,
   type SuspendParams,
   type SuspendResult,
   type UnsavedTask,
@@ -107,7 +108,8 @@ export class Suspension {
   /** Why the DRVM is not ready. */
   get trouble(): Localizable | null {
     if (this.deps.isStorageOnly || this.result !== null || this.#suspending !== null) return null;
-    return this.#waiting.length > 0 || this.#resuming ? (this.refusal?.texts.message ?? RESUMING) : null;
+    if (this.#waiting.length === 0 && !this.#resuming) return null;
+    return this.refusal ? reviveMessage(this.refusal.message, this.refusal.texts?.message) : RESUMING;
   }
 
   /** The primary stops. A suspension that is under way fails; checkpoints that wait stay. */

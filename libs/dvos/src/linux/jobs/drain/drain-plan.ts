@@ -1,5 +1,5 @@
 /** `job.planDrain`: asks the nodes what keeps tasks from moving or being saved, and gives the planner its input. */
-import { type JobDrainPlan, type Localizable, localize, taskAddress } from '@drvs/contracts';
+import { type JobDrainPlan, type Localizable, msg, revive, taskAddress, textFields } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { planEmptying, planForcedEmptying, type TaskGroup } from '@drvs/policy';
 import { logFailure } from '../../../driver/log-failure.js';
@@ -67,7 +67,7 @@ function planWith(
   const groups = groupsOn(deps, node).map((group) => ({
     ...group,
     excludedNodes: saving.includes(group.job ?? 0) ? rooms.map((room) => room.node) : group.excludedNodes,
-    obstacle: moveObstacleOf(deps, group, checks),
+    obstacle: moveObstacleOf(deps, group, checks)?.toString(),
   }));
   const unsavable = new Map(
     saves ? running.map(({ id }) => [id, saveObstacleOf(deps, jobs.table.find(id)!, checks)]) : [],
@@ -87,9 +87,13 @@ function planWith(
     : planEmptying({ groups, rooms, savable });
   const noRoom =
     targets?.length === 0 ? 'no other node has a compatible CPU' : 'no other slice has room for it';
-  const reasonOf = ({ obstacle, job = 0 }: TaskGroup): string =>
-    obstacle ??
-    (unsavable.get(job) ? `${noRoom}, and its job cannot be saved: ${unsavable.get(job)}` : noRoom);
+  const reasonOf = (group: TaskGroup): Localizable => {
+    const cause = unsavable.get(group.job ?? 0);
+    return (
+      moveObstacleOf(deps, group, checks) ??
+      (cause ? msg`${noRoom}, and its job cannot be saved: ${cause}` : noRoom)
+    );
+  };
   return {
     moves: plan.moves.flatMap(({ group, to }) => group.pids.map((pid) => ({ pid, to }))),
     saves: plan.saves.map(({ id, bytes }) => {
@@ -97,18 +101,24 @@ function planWith(
       const pids = allTasksOf(deps, job).map(({ pid }) => pid);
       return { job: id, name: job.name, user: jobs.table.submissionOf(job).user, pids, bytes };
     }),
-    waits: plan.waits.flatMap((group) => group.pids.map((pid) => ({ pid, reason: reasonOf(group) }))),
+    waits: plan.waits.flatMap((group) =>
+      group.pids.map((pid) => ({ pid, ...textFields('reason', reasonOf(group)) })),
+    ),
   };
 }
 
-function moveObstacleOf({ table, jobs }: DrainDeps, group: TaskGroup, checks: Checks): string | undefined {
+function moveObstacleOf(
+  { table, jobs }: DrainDeps,
+  group: TaskGroup,
+  checks: Checks,
+): Localizable | undefined {
   const job = jobs.table.find(group.job ?? 0);
   if (job && job.state !== 'RUNNING') return 'its job is ending';
   if (group.pids.some((pid) => table.known(pid).destination !== undefined)) return 'it is moving';
   return reportedObstacle(group.pids, checks);
 }
 
-function saveObstacleOf(deps: DrainDeps, job: Job, checks: Checks): string | undefined {
+function saveObstacleOf(deps: DrainDeps, job: Job, checks: Checks): Localizable | undefined {
   if (job.state !== 'RUNNING') return 'it is ending';
   const pids = allTasksOf(deps, job).map(({ pid }) => pid);
   if (pids.some((pid) => checks.get(pid)?.holdsLocks)) return HOLDS_LOCK;
@@ -122,14 +132,14 @@ function connectionObstacle(
   { table }: DrainDeps,
   pids: readonly number[],
   checks: Checks,
-): string | undefined {
+): Localizable | undefined {
   const addresses = new Set(pids.flatMap((pid) => checks.get(pid)?.tcpPeers ?? []));
   if (addresses.size === 0) return undefined;
   const peer = table.alive().find(({ pid, slot }) => addresses.has(taskAddress(slot)) && !pids.includes(pid));
-  return peer && `it has a TCP connection to task ${peer.pid}, outside the job`;
+  return peer && msg`it has a TCP connection to task ${peer.pid}, outside the job`;
 }
 
-function reportedObstacle(pids: readonly number[], checks: Checks): string | undefined {
+function reportedObstacle(pids: readonly number[], checks: Checks): Localizable | undefined {
   const [obstacle] = pids.flatMap((pid) => checks.get(pid)?.obstacle ?? []);
-  return obstacle && localize(obstacle as Localizable);
+  return obstacle && revive(obstacle);
 }
