@@ -12,7 +12,7 @@ const SOURCES = [
 export const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 /** Start-up, commands on a host and the protocols themselves: only tagged texts need a translation. */
 export const NOT_IN_THE_PORTAL =
-  /node-agent\/src\/(?!supervisor|container|power)|power\/shutdown|supervisor\/(confinement|container-supervisor)|pool-marker|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|policy\/src\/(simulation\/trace|snapshot)\//;
+  /node-agent\/src\/(?!supervisor|container|power)|pool-marker|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|policy\/src\/(simulation\/trace|snapshot)\//;
 
 /** Functions that take a text which the portal shows, wherever they are called. */
 const SHOWING = [

@@ -8,9 +8,9 @@ type Literal = ts.StringLiteralLike | ts.TemplateExpression;
 
 /** The portal words a placement's refusal from its details, and the others are for programs, logs or a host's terminal. */
 const NOT_SHOWN =
-  /policy\/src\/(placement\/refusal|plan\/cluster-state)|contracts\/src\/localizable|apps\/cli\/|libs\/client\/|api\/src\/(backups\/control-plane\/|drvms\/files\/batch-body|[a-z-]+\.ts)/;
-/** Commands, the "or" between their options, and the stand-ins for a status or a node's name. */
-const NOT_WORDING = /^(drvs |\$ |`--| or $|exit \{0\}$|node \{0\}$|a fenced node$)/;
+  /policy\/src\/(placement\/refusal|plan\/cluster-state)|contracts\/src\/(rpc|localizable)|\/enrolment\/|apps\/cli\/|libs\/client\/|api\/src\/(backups\/control-plane\/|drvms\/files\/batch-body|[a-z-]+\.ts)/;
+/** Commands, the "or" between their options, a range of versions, and the stand-ins for a status or a node's name. */
+const NOT_WORDING = /^(drvs |\$ |`--| or $|\{0\} to \{1\}$|exit \{0\}$|node \{0\}$|a fenced node$)/;
 /** Of the frozen WebAssembly kinds, only whole messages are checked. */
 const NOT_FOLLOWED = /libs\/webassembly\//;
 const MAX_DEPTH = 6;

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import type { Log } from '../log.js';
 
@@ -28,7 +28,7 @@ export async function shutDownHost(
   const failure = await within(refusedWithinMs, ended);
   child.unref();
   if (failure === undefined) return;
-  throw new DrvsError('PowerFailed', `${program} did not shut the host down: ${failure}`, {
+  throw new DrvsError('PowerFailed', msg`${program} did not shut the host down: ${failure}`, {
     hint: "Run it by hand as the agent's user; it needs permission to power off the host.",
   });
 }

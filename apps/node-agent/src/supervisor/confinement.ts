@@ -1,4 +1,4 @@
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
 import type { HostSlice } from '@drvs/dvos';
 import type { Cgroup } from '@drvs/dvos/host';
 import { usableCpus } from '@drvs/dvos/host';
@@ -53,7 +53,7 @@ export class Confinement {
       const { code, message } = error as NodeJS.ErrnoException;
       throw new DrvsError(
         code === 'EBUSY' ? 'StateConflict' : 'Internal',
-        `the limits ${cpuMilli}m CPU, ${memoryMiB} MiB cannot be set for DRVM ${this.drvmId}: ${message}`,
+        msg`the limits ${cpuMilli}m CPU, ${memoryMiB} MiB cannot be set for DRVM ${this.drvmId}: ${message}`,
         {
           hint:
             code === 'EBUSY'

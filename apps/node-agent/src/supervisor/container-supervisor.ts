@@ -127,7 +127,7 @@ export class ContainerSupervisor {
       const place = checkSpec(this.store, this.#spec, spec);
       const before = this.#spec;
       if (before === null) {
-        throw new DrvsError('StateConflict', `DRVM ${this.drvmId} was never started on this node`, {
+        throw new DrvsError('StateConflict', msg`DRVM ${this.drvmId} was never started on this node`, {
           hint: 'Call drvm.start with this spec.',
         });
       }
@@ -150,7 +150,7 @@ export class ContainerSupervisor {
     return this.#queue.run(() => {
       const [ring, place] = [this.store.key(), this.store.place()];
       if (ring === null || place === null || this.#spec === null) {
-        throw new DrvsError('StateConflict', `DRVM ${this.drvmId} was never started on this node`, {
+        throw new DrvsError('StateConflict', msg`DRVM ${this.drvmId} was never started on this node`, {
           hint: 'Start it with `drvs drvm start`.',
         });
       }
@@ -183,7 +183,7 @@ export class ContainerSupervisor {
       if (result === null && this.store.wanted() === 'running') {
         throw new DrvsError(
           'StateConflict',
-          `the container of the primary is not running: ${this.#watch.detail}`,
+          msg`the container of the primary is not running: ${this.#watch.detail}`,
           {
             hint: 'Try again when the DRVM runs, or stop it instead.',
           },
@@ -249,7 +249,7 @@ export class ContainerSupervisor {
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
-        `DRVM ${this.drvmId} is not running on this node (${this.#watch.state}${this.#watch.detail && `: ${this.#watch.detail}`})`,
+        msg`DRVM ${this.drvmId} is not running on this node (${this.#watch.state}${this.#watch.detail && `: ${this.#watch.detail}`})`,
         { hint: 'Start it with `drvs drvm start`, or wait until it is back.' },
       );
     }
@@ -266,7 +266,7 @@ export class ContainerSupervisor {
       if (link.peer.isClosed && error instanceof DrvsError && error.code === 'NodeUnreachable') {
         throw new DrvsError(
           'ContainerUnreachable',
-          `the container of DRVM ${this.drvmId} exited during ${method}; the outcome is unknown`,
+          msg`the container of DRVM ${this.drvmId} exited during ${method}; the outcome is unknown`,
           {
             hint: 'It is restarting. Check the current state, then try again.',
             details: error.details,

@@ -60,7 +60,7 @@ export function checkUse(use: ContainerUse): void {
       count,
       0,
       msg`${count} processes of the DRVM are on ${nodeName}, which the spec omits`,
-      'Move them to another node (`drvs migrate`) or stop them first.',
+      msg`Move them to another node (\`drvs migrate\`) or stop them first.`,
     );
   }
 }
@@ -74,7 +74,7 @@ export function requireDiskFor(fileBytes: number, usableBytes: number): void {
     used,
     wanted,
     msg`the DRVM’s files take ${used.toFixed(3)} GiB, more than the requested ${wanted} GiB`,
-    'Remove some files, then shrink it.',
+    msg`Remove some files, then shrink it.`,
   );
 }
 

@@ -87,7 +87,7 @@ function noDriver(node: string): PowerDriver {
     throw driverFailed(
       'none',
       msg`no power driver is set for ${node}`,
-      `Set it: drvs node power set ${node} --driver …`,
+      msg`Set it: drvs node power set ${node} --driver …`,
     );
   };
   return {

@@ -126,7 +126,7 @@ export function requireKept(change: PlannerChange, nodes: number): void {
   throw contradiction(
     'power.nodesMin',
     msg`${nodesMin} nodes are to stay on, and the cluster has ${nodes}`,
-    `At most ${nodes}; add nodes first (\`drvs node enroll-token\`).`,
+    msg`At most ${nodes}; add nodes first (\`drvs node enroll-token\`).`,
   );
 }
 
@@ -166,7 +166,7 @@ function requirePossible(kept: Pick<KeptSettings, 'modes' | 'windows'>): void {
     throw contradiction(
       'windows',
       msg`${kind} is automatic, but quiet windows cover the whole week`,
-      `Leave some time, or set ${kind}=manual.`,
+      msg`Leave some time, or set ${kind}=manual.`,
     );
   }
 }

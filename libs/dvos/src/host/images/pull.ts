@@ -64,7 +64,10 @@ export async function pull(source: ImageSource & { kind: 'pull' }, job: ImageJob
 function refuseOtherAddresses(manifest: string): void {
   for (const [literal] of manifest.matchAll(/"(?:[^"\\]|\\.)*"/g)) {
     if (!['URLS', 'MANIFESTS'].includes((JSON.parse(literal) as string).toUpperCase())) continue;
-    throw refusal('the image refers to content outside its registry', 'Use an image without foreign layers.');
+    throw refusal(
+      msg`the image refers to content outside its registry`,
+      'Use an image without foreign layers.',
+    );
   }
 }
 

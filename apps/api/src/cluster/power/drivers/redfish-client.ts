@@ -136,7 +136,7 @@ function unreached({ host, port }: RedfishEndpoint, error: Error & { code?: stri
     msg`${host}:${port}: ${messageOf(error)}`,
     isTrust
       ? 'Give the SHA-256 of its certificate (pin) or the authority that signed it (authority).'
-      : 'Is the management controller reachable from the API?',
+      : msg`Is the management controller reachable from the API?`,
     error,
   );
 }

@@ -11,8 +11,10 @@ export const tooLarge = (maxBytes: number): DrvsError =>
     details: { maxBytes },
   });
 
-export const refusal = (message: Localizable, hint = 'Fix the image, and import it again.'): DrvsError =>
-  new DrvsError('InvalidInput', message, { hint });
+export const refusal = (
+  message: Localizable,
+  hint: Localizable = 'Fix the image, and import it again.',
+): DrvsError => new DrvsError('InvalidInput', message, { hint });
 
 export const damaged = (reason: string): DrvsError =>
   refusal(msg`the archive is truncated or damaged: ${reason}`, 'Create or download it again.');

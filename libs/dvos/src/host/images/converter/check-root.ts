@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts';
 import { ARCHITECTURE, otherPlatform } from '../manifests.js';
 import { refusal, shown } from './budget.js';
 import type { Spool } from './spool.js';
@@ -21,20 +22,20 @@ const MARKS = ['etc', 'usr', 'oci-layout', 'manifest.json'];
 export function refuseWrapped(archive: Tree): void {
   if (['bin', 'etc', 'usr'].some((name) => archive.find(name))) return;
   if ([...archive.root.children.keys()].some((name) => /\.ovf$/i.test(name)))
-    throw refusal('an OVA must begin with its OVF file');
+    throw refusal(msg`an OVA must begin with its OVF file`);
   const folder = [...archive.root.children.keys()].find((name) =>
     MARKS.some((mark) => archive.find(`${name}/${mark}`)),
   );
   if (folder === undefined) return;
   throw refusal(
-    `the archive's files are inside the folder ${shown(folder)}, not at its top`,
+    msg`the archive's files are inside the folder ${shown(folder)}, not at its top`,
     "Archive that folder's contents: `tar -C FOLDER -cf image.tar .`",
   );
 }
 
 /** Refuses a root in which nothing could run here. A tarball names no architecture, so its programs decide. */
 export function checkRoot(tree: Tree, spool: Spool): void {
-  if (tree.root.children.size === 0) throw refusal('the image is empty');
+  if (tree.root.children.size === 0) throw refusal(msg`the image is empty`);
   const shell = architectureOf(tree.find('bin/sh'), spool);
   let found = shell;
   if (shell === undefined) {

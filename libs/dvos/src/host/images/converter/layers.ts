@@ -1,5 +1,7 @@
 /** Finds the layers and the configuration in an OCI layout or a `docker save` archive. */
+
 import { createHash } from 'node:crypto';
+import { msg } from '@drvs/contracts';
 import { z } from 'zod';
 import {
   ARCHITECTURE,
@@ -42,7 +44,7 @@ export async function layeredImageIn(archive: Tree, spool: Spool): Promise<Layer
   };
   const textOf = (file: File): string => {
     if (file.size > MAX_DOCUMENT_BYTES)
-      throw refusal("one of the image's JSON documents is larger than 4 MiB");
+      throw refusal(msg`one of the image's JSON documents is larger than 4 MiB`);
     return spool.read(file, file.size).toString();
   };
   const blobOf = ({ digest }: Descriptor): File => {

@@ -1,5 +1,5 @@
 import { Readable, type Writable } from 'node:stream';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { extract, type Header } from 'tar-stream';
 import { damaged, refusal, shown } from './budget.js';
 import { Layer } from './layer.js';
@@ -64,7 +64,7 @@ function lengthWithoutFinalZeros(bytes: Buffer): number {
 
 export const notAnArchive = (): DrvsError =>
   refusal(
-    'the file is not a tar archive',
+    msg`the file is not a tar archive`,
     'Import an OCI layout, a `docker save` archive or a root tarball: plain, gzip, xz or zstd. For a guest: a disk, an OVA or an ISO.',
   );
 
@@ -93,7 +93,7 @@ function hardLinkOf({ name, linkname }: Header, tree: Tree): () => Node {
   return () => {
     const target = tree.find(path, false) ?? lower;
     if (target !== undefined && target.type !== 'directory') return target;
-    throw refusal(`the hard link ${shown(name)} to ${shown(linkname ?? '')} names no file in the image`);
+    throw refusal(msg`the hard link ${shown(name)} to ${shown(linkname ?? '')} names no file in the image`);
   };
 }
 
@@ -117,10 +117,13 @@ async function nodeOf(header: Header, data: AsyncIterable<Uint8Array>, spool: Sp
     case 'block-device':
     case 'character-device':
       throw refusal(
-        `${name} is a device node`,
+        msg`${name} is a device node`,
         'Remove it. Device nodes below /dev are dropped; others are refused.',
       );
     default:
-      throw refusal(`${name} is a sparse or unknown kind of entry`, 'Create the archive without --sparse.');
+      throw refusal(
+        msg`${name} is a sparse or unknown kind of entry`,
+        'Create the archive without --sparse.',
+      );
   }
 }

@@ -1,4 +1,5 @@
 /** An image's root, in memory. Symbolic links are resolved here, so they cannot lead to the host. */
+import { type Localizable, msg } from '@drvs/contracts';
 import { type Budget, refusal, shown } from './budget.js';
 import type { Extent } from './spool.js';
 
@@ -29,7 +30,7 @@ const MAX_LINK_HOPS = 40;
 export const newFolder = (mtime = 0): Folder => ({ type: 'directory', mtime, children: new Map() });
 
 const partsOf = (path: string): string[] => path.split('/').filter((part) => part !== '' && part !== '.');
-const leadsOutside = (what: string) => refusal(`${what} leads outside the image`);
+const leadsOutside = (what: Localizable) => refusal(msg`${what} leads outside the image`);
 
 export class Tree {
   readonly root = newFolder();
@@ -45,7 +46,7 @@ export class Tree {
     const parts = partsOf(name);
     // Some builders give the entries of layers absolute names.
     const isAbsolute = name.startsWith('/') && parts.length > 0 && !this.isLayered;
-    if (isAbsolute || parts.includes('..')) throw leadsOutside(`the path ${shown(name)}`);
+    if (isAbsolute || parts.includes('..')) throw leadsOutside(msg`the path ${shown(name)}`);
     requireStorable(parts);
     return parts;
   }
@@ -53,7 +54,7 @@ export class Tree {
   put(parts: readonly string[], node: Node): void {
     const name = parts.at(-1);
     if (name === undefined) {
-      if (node.type !== 'directory') throw refusal("the archive's root is not a folder");
+      if (node.type !== 'directory') throw refusal(msg`the archive's root is not a folder`);
       return;
     }
     const { folder, path } = this.#parentOf(parts);
@@ -89,7 +90,7 @@ export class Tree {
   #parentOf(parts: readonly string[]): { folder: Folder; path: string[] } {
     const found = this.#walk(parts.slice(0, -1), true);
     if (found?.node.type === 'directory') return { folder: found.node, path: found.path };
-    throw refusal(`the path ${shown(parts.join('/'))} leads through a file or a link`);
+    throw refusal(msg`the path ${shown(parts.join('/'))} leads through a file or a link`);
   }
 
   #walk(parts: readonly string[], creates: boolean): { node: Node; path: string[] } | undefined {
@@ -128,24 +129,24 @@ export class Tree {
 
 function requireStorable(parts: readonly string[]): void {
   const path = parts.join('/');
-  if (path.includes('\uFFFD')) throw refusal(`the name ${shown(path)} is not UTF-8`);
+  if (path.includes('\uFFFD')) throw refusal(msg`the name ${shown(path)} is not UTF-8`);
   if (
     parts.length > MAX_DEPTH ||
     Buffer.byteLength(path) > MAX_PATH_BYTES ||
     parts.some((part) => Buffer.byteLength(part) > MAX_NAME_BYTES)
   ) {
     throw refusal(
-      `the path ${shown(path)} is too long`,
-      `A path has at most ${MAX_PATH_BYTES} bytes and ${MAX_DEPTH} levels, and a name ${MAX_NAME_BYTES} bytes.`,
+      msg`the path ${shown(path)} is too long`,
+      msg`A path has at most ${MAX_PATH_BYTES} bytes and ${MAX_DEPTH} levels, and a name ${MAX_NAME_BYTES} bytes.`,
     );
   }
 }
 
 /** An absolute target starts at the image's root. */
 function requireInside(parts: readonly string[], folderDepth: number, target: string): void {
-  const link = `the link ${shown(parts.join('/'))} to ${shown(target)}`;
+  const link = msg`the link ${shown(parts.join('/'))} to ${shown(target)}`;
   if (target === '' || target.includes('\uFFFD') || Buffer.byteLength(target) > MAX_PATH_BYTES) {
-    throw refusal(`${link} has an invalid target`);
+    throw refusal(msg`${link} has an invalid target`);
   }
   let depth = target.startsWith('/') ? 0 : folderDepth;
   for (const part of partsOf(target)) {

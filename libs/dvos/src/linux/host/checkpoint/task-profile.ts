@@ -120,9 +120,10 @@ export async function requireCompatible(task: TaskProfile, node: NodeProfile): P
   return different;
 }
 
-function some(names: readonly string[]): string {
+function some(names: readonly string[]): Localizable {
   const rest = names.length - MAX_NAMED_DIFFERENCES;
-  return names.slice(0, MAX_NAMED_DIFFERENCES).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
+  const named = names.slice(0, MAX_NAMED_DIFFERENCES).join(', ');
+  return rest > 0 ? msg`${named} and ${rest} more` : named;
 }
 
 async function filesOf(pid: number): Promise<string[]> {
