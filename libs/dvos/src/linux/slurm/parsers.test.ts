@@ -81,6 +81,7 @@ test.each([
   ['standard', '2020-03-02T09:05:07'],
   ['relative', '2 Mar 2020'],
   ['%a %e %B %y, %T %%', 'Mon  2 March 20, 09:05:07 %'],
+  ['%D %-d %j %I%p', '03/02/20 2 062 09AM'],
   ['%s', String(Date.parse('2020-03-02T09:05:07') / 1_000)],
 ])('SLURM_TIME_FORMAT=%s shows %s', (timeFormat, text) =>
   expect(showInstant({ timeFormat }, Date.parse('2020-03-02T09:05:07'))).toBe(text),
