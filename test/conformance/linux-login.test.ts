@@ -34,8 +34,9 @@ describeWith('cc')('a login task without processes', () => {
       },
     );
 
-  test('ends although a dead socket, a link and empty folders are left', () => {
-    const leftovers = `mkdir -p /tmp/tmux-1000 /dev/shm/a/b; ${BIND_SOCKET}; ln -s /etc/passwd /tmp/link`;
+  test('ends although a dead socket, a link, empty folders and the times of containers are left', () => {
+    const leftovers = `mkdir -p /tmp/tmux-1000 /dev/shm/a/b; ${BIND_SOCKET}; ln -s /etc/passwd /tmp/link
+      touch /dev/shm/.drvs-container-times`;
     expect(inLogin(`${leftovers}; ./server; echo ended`)).toBe('ended\n');
   }, 120_000);
 

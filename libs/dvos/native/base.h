@@ -78,6 +78,7 @@ int query_main(const char *name, char **arguments);
 int slurm_main(const char *name, char **arguments);
 int actions_main(char **words);
 int container_monitor_main(void);
+int container_command_main(char **command);
 int login_server_main(void);
 int login_forward_main(const char *port);
 int login_client_main(char **variables);

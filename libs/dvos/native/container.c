@@ -3,7 +3,7 @@
  * (host/enter-container.c), and `apptainer` has that run the command in its place.
  *
  *     apptainer ── settings, command, variables, descriptors; then signals ──▶ monitor ─▶ command
- *               ◀── wait statuses ──
+ *               ◀── wait statuses, CPU time ──
  */
 #include "job.h"
 
@@ -27,6 +27,8 @@ enum { WITNESS_WAIT_MS = 100 };
 enum { CHECK_MS = 100 };
 /* Another program that reads the terminal gets this long to take the keys first. */
 enum { KEY_WAIT_MS = 20 };
+/* Begins the names of variables whose values are the caller's variables. The image's scripts must not see those, and dash drops some names. */
+#define HIDDEN "DRVS_HIDDEN_"
 
 /* What a child would inherit. */
 typedef struct {
@@ -189,7 +191,10 @@ __attribute__((constructor)) static void remember_start(int count, char **words)
   ignores_sigpipe = sigaction(SIGPIPE, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-/* A child that stands in for the command's descendants. It answers whether it has got a signal too, which then was not for this process alone. */
+/*
+ * A child that stands in for the command's descendants. It answers whether it has got a signal too, which then was not for this process
+ * alone. If it survives a SIGKILL of this process, it tells the monitor so.
+ */
 static void start_witness(void) {
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) < 0 || (settings.witness = fork()) < 0) fail(FATAL, "error: cannot start a process: %m");
@@ -197,8 +202,12 @@ static void start_witness(void) {
   close(ends[settings.witness > 0]);
   close(STDERR);
   if (settings.witness > 0) return;
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  prctl(PR_SET_PDEATHSIG, SIGCONT);
   for (uint8_t number; read(witness_fd, &number, 1) == 1;) send(witness_fd, &(bool){take_pending(number, WITNESS_WAIT_MS)}, 1, MSG_NOSIGNAL);
+  transfer(true, &(Signal){.number = SIGKILL}, sizeof(Signal));
+  poll(NULL, 0, WITNESS_WAIT_MS);
+  transfer(true, &(char){0}, 1);
+  show_later_output();
   _exit(0);
 }
 
@@ -241,11 +250,14 @@ static void read_status(void *unused) {
   (void)unused;
   int status;
   bool is_known = transfer(false, &status, sizeof status);
-  bool has_stopped = is_known && WIFSTOPPED(status);
-  /* The terminal must stay until the monitor has ended. */
-  if (!has_stopped && master >= 0) transfer(false, &(char){0}, 1);
+  if (is_known && WIFSTOPPED(status)) {
+    release_terminal();
+    return stop_with(WSTOPSIG(status));
+  }
+  ContainerTime used;
+  if (transfer(false, &used, sizeof used)) container_time_credit(&used);
+  kill(settings.witness, SIGKILL);
   release_terminal();
-  if (has_stopped) return stop_with(WSTOPSIG(status));
   show_later_output();
   /* A command whose monitor was killed gets SIGKILL too. */
   if (!is_known) die_of(SIGKILL);
@@ -279,7 +291,10 @@ void container_run(const char *name, char **arguments) {
   int own_count = atoi(*arguments++);
   for (char **next = arguments; *next; next++) buffer_append_string(&text, *next);
   for (char **next = words_end - own_count; *next; next++) buffer_append_string(&text, *next);
-  for (char **next = environ; *next; next++) buffer_append_string(&text, *next);
+  for (char **next = environ; *next; next++) {
+    text.length += sprintf((char *)buffer_reserve(&text, 32), HIDDEN "%td=", next - environ);
+    buffer_append_string(&text, *next);
+  }
   settings = (Settings){.link = peer, .caller = getpid(), .leads_group = getpgrp() == getpid(), .is_ignored[SIGPIPE] = ignores_sigpipe,
                         .arguments = count_of(arguments) + own_count, .variables = count_of(environ), .text_bytes = text.length,
                         .umask = umask(0), .priority = getpriority(PRIO_PROCESS, 0), .policy = sched_getscheduler(0),
@@ -353,8 +368,10 @@ static void signal_command(int number, bool is_for_group) {
 static void deliver_signal(void *unused) {
   (void)unused;
   Signal forwarded;
-  if (!transfer(false, &forwarded, sizeof forwarded)) {
-    kill(-group, SIGKILL);
+  if (!transfer(false, &forwarded, sizeof forwarded) || forwarded.number == SIGKILL) {
+    kill(command, SIGKILL);
+    if (!transfer(false, &(char){0}, 1)) kill(-group, SIGKILL);
+    take_foreground();
     _exit(0);
   }
   if (forwarded.sender == getpid()) return;
@@ -367,8 +384,9 @@ static void deliver_signal(void *unused) {
 static void report_status(void *unused) {
   (void)unused;
   struct signalfd_siginfo caught;
+  struct rusage usage;
   int status;
-  if (read(signal_fd, &caught, sizeof caught) < 0 || waitpid(command, &status, WNOHANG | WUNTRACED | WCONTINUED) <= 0) return;
+  if (read(signal_fd, &caught, sizeof caught) < 0 || wait4(command, &status, WNOHANG | WUNTRACED | WCONTINUED, &usage) <= 0) return;
   if (WIFSTOPPED(status)) {
     if (stopped != NEITHER) return;
     stopped = COMMAND;
@@ -378,9 +396,12 @@ static void report_status(void *unused) {
   }
   if (stopped == COMMAND && kill(settings.caller, SIGCONT) == 0) stopped = NEITHER;
   if (WIFCONTINUED(status)) return;
+  ContainerTime used = container_time_of(command, &usage);
   transfer(true, &status, sizeof status);
   /* The end of a session sends SIGHUP to its foreground group, which may have processes that outlive the command. */
   take_foreground();
+  /* The caller keeps the terminal until it has this. */
+  transfer(true, &used, sizeof used);
   _exit(0);
 }
 
@@ -425,4 +446,21 @@ int container_monitor_main(void) {
     loop_watch(signal_fd, POLLIN, report_status, NULL);
     loop_watch(peer, POLLIN, deliver_signal, NULL);
   }
+}
+
+/* The shell that has read the image's scripts executes this. Its variables outrank the caller's, except those about itself. */
+int container_command_main(char **words) {
+  unsetenv("SHLVL");
+  unsetenv("OLDPWD");
+  char **all = environ;
+  environ = NULL;
+  for (char **next = all; *next; next++) {
+    if (strstr(*next, HIDDEN) == *next) putenv(strchr(*next, '=') + 1);
+  }
+  for (char **next = all; *next; next++) {
+    if (strstr(*next, HIDDEN) != *next) putenv(*next);
+  }
+  execvp(*words, words);
+  program_invocation_short_name = "apptainer";
+  fail(FATAL, "error: %s cannot be run: %m", *words);
 }

@@ -75,6 +75,7 @@ int main(int count, char **arguments) {
 #ifdef __x86_64__
   if (count == 2 && strcmp(name, "drvs-init") == 0 && strcmp(arguments[1], "xsave") == 0) return print_xsave();
 #endif
+  if (count > 2 && strcmp(name, "drvs-init") == 0 && strcmp(arguments[1], "container-command") == 0) return container_command_main(arguments + 2);
   if (count == 2 && strcmp(name, "drvs-guest") == 0) return guest_main(arguments[1]);
   if (strcmp(name, "df") == 0) {
     setenv("LD_PRELOAD", "/.drvs/bin/df-preload.so", 1);

@@ -102,6 +102,9 @@ export function gpuTests() {
           '/dev/nvidia0 /dev/nvidia1 /dev/nvidiactl void /usr/local/cuda/compat:/.drvs/gpu\ndriver\nlibcuda.so libcuda.so.1 libcuda.so.550.1\n',
         ),
       );
+      expect(
+        await sh("apptainer exec --env LD_LIBRARY_PATH=/own drvs://cuda sh -c 'echo $LD_LIBRARY_PATH'"),
+      ).toEqual(succeeded('/own:/usr/local/cuda/compat:/.drvs/gpu\n'));
       await operate(stack, 'DELETE', 'drvms/lab');
     },
     SLOW_MS,

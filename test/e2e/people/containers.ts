@@ -22,13 +22,14 @@ import {
 jest.setTimeout(SLOW_MS);
 
 const JOB_CONTROL = join(import.meta.dirname, '../programs/job-control.py');
+const CHILD_TIMES = join(import.meta.dirname, '../programs/child-times.py');
 
 export function containerTests() {
   beforeAll(async () => {
     writeFileSync(join(folder, 'one.sif'), busyboxSif('one'));
     writeFileSync(join(folder, 'two.sif'), busyboxSif('two'));
     writeFileSync(join(folder, 'device.sif'), busyboxSif('device', "-p 'device c 644 0 0 1 3'"));
-    await run(`scp one.sif two.sif device.sif '${JOB_CONTROL}' lab@drvs:`);
+    await run(`scp one.sif two.sif device.sif '${JOB_CONTROL}' '${CHILD_TIMES}' lab@drvs:`);
   });
 
   test('exec, run and shell see the image, the home, the binds and the variables', async () => {
@@ -39,6 +40,27 @@ export function containerTests() {
     expect(await sh('ana', script)).toBe(
       'one\nana\n/home/ana\n0027\nblue yes /opt/tool\nls: /usr: No such file or directory\n3\n42\nred 1,2 3\nruns a b\n42\n',
     );
+  });
+
+  test('variables rank and expand as in Apptainer, also with names that dash drops', async () => {
+    const build = `rm root/bin/sh; cp -L /bin/sh /bin/bash root/bin
+      cp -L --parents $(ldd /bin/sh /bin/bash | grep -o '[[:space:]]/[^ ]*' | sort -u) root; cd root/.singularity.d
+      echo 'export TOOL="\${TOOL:-image}" LIST=$LIST:image; source /dev/null; cd /' >env/10-docker2singularity.sh
+      printf '#!/bin/sh\\nOCI_ENTRYPOINT=\\nexec "$@"\\n' >runscript; cd ../..; mksquashfs root result -quiet -no-progress`;
+    writeFileSync(join(folder, 'docker.sif'), sifOf(withBusybox('docker', build)));
+    await run('scp docker.sif lab@drvs:');
+    const script = `greet() { echo hello; }; export -f greet; export TOOL=caller LIST=caller LANG=C.UTF-8
+      for action in exec run; do env a.b=$action apptainer $action docker.sif env | grep '^a.b'; done
+      echo 'OWN=read' >own; BASH_ENV=own LD_PRELOAD=libc.so.6 apptainer shell docker.sif <<<'greet; echo $TOOL $LIST $OWN $LD_PRELOAD'
+      echo A=1 >first; echo B=2 >second
+      for more in '' --no-eval; do apptainer exec $more --env-file first --env-file second --env 'C="$TOOL"' docker.sif sh -c 'echo $A $B $C'; done
+      umask 077; APPTAINER_CLEANENV=true apptainer exec --no-umask docker.sif sh -c 'umask; echo $LANG $HOME $PWD; env | grep -c FUNC'
+      APPTAINER_CONTAIN=1 apptainer exec docker.sif true; apptainer exec docker.sif none; echo $?`;
+    expect((await sh('ana', script)).split('\n')).toEqual([
+      ...['a.b=exec', 'a.b=run', 'hello', 'image :image read libc.so.6', '1 2 "image"', '1 2 "$TOOL"'],
+      ...['0022', 'C /home/ana /home/ana', '0', expect.stringContaining('--contain is not supported')],
+      ...['apptainer: error: none cannot be run: No such file or directory', '255', ''],
+    ]);
   });
 
   test('a container takes only input that it reads', async () => {
@@ -82,6 +104,8 @@ export function containerTests() {
       setsid $run sh traps & began; kill -USR1 -- -$!; wait $!
       timeout 2 $run sh -c "$tree"; echo timeout $?; began; left
       setsid $run sh -c "$tree" & began; kill -KILL -- -$!; wait $!; echo killed $?; left
+      $run sh -c 'echo $$ >/tmp/first; (sleep 1; touch /tmp/survived) & touch /tmp/began; exec sleep 601' & began; kill -KILL $!
+      wait $!; echo alone $?; while [ -e /proc/$(cat /tmp/first) ]; do sleep 0.05; done; until rm /tmp/survived; do sleep 0.05; done
       $run sh -c 'kill -SEGV $$'; echo crashed $?
       $run setsid sh -c 'sleep 0.2; exit 5'; echo session $?
       $run yes | head -1; echo \${PIPESTATUS[*]}
@@ -92,13 +116,23 @@ os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[
     const script = `cat >cases <<'END'\n${cases}\nEND
       for run in env 'apptainer exec one.sif'; do run=$run bash cases 2>/dev/null; done; true`;
     const expected =
-      'caught\nchild 0\ncaught\nchild 138\ntimeout 124\nkilled 137\ncrashed 139\nsession 5\ny\n141 0\ninterrupted 2\n';
+      'caught\nchild 0\ncaught\nchild 138\ntimeout 124\nkilled 137\nalone 137\ncrashed 139\nsession 5\ny\n141 0\ninterrupted 2\n';
     expect(await sh('ana', script)).toBe(expected.repeat(2));
   });
 
   test('job control and /dev/tty work for a container as for a child', async () => {
     const script = `for run in busybox 'apptainer exec one.sif'; do python3 job-control.py "$run"; done`;
     expect(await sh('ana', script)).toBe('as a child\n'.repeat(2));
+  });
+
+  test('the CPU time and peak memory of a command count for its callers, also across a move', async () => {
+    const script = `python3 child-times.py 'apptainer exec one.sif' /home/shared/times.open`;
+    const id = await submit('ana', '--mem=200', script);
+    await untilOutput('ana', id, /ready/);
+    await move(await taskOf(id));
+    await open('times');
+    await untilJob(id, { state: 'COMPLETED' });
+    expect(await outputOf('ana', id)).toBe('ready\ncounted\n');
   });
 
   test('containers keep their terminals through a move', async () => {

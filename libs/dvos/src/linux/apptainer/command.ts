@@ -3,49 +3,52 @@
 import { resolve } from 'node:path/posix';
 import { type ContainerBind, MAX_CONTAINER_BINDS } from '@drvs/contracts';
 import { JobError } from '../jobs/job-error.js';
-import { type Actions, setAll } from '../jobs/running/actions.js';
+import { setAll } from '../jobs/running/actions.js';
 import type { GuestInvocation, SlurmCommand } from '../slurm/invocation.js';
-import { EarlyOutput, OptionReader, type Options } from '../slurm/options.js';
+import { EarlyOutput, OptionReader, type Options, optionsOf } from '../slurm/options.js';
 import { type ImageSource, startContainer } from './container-start.js';
+import { ENTRY_SHELL, entryScript, FATAL } from './entry-script.js';
 import { readEnvFile } from './env-file.js';
 
 /** The release whose options and variables this follows. */
 const VERSION = '1.4.5';
 const SUBCOMMANDS = ['exec', 'run', 'shell'];
-/** As Apptainer's own, for an error before the program runs. */
-const FATAL = 255;
-const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
-/** They name files of the caller's image. */
-const NOT_PASSED = /^(LD_LIBRARY_PATH|LD_PRELOAD|BASH_ENV|BASH_FUNC_.*|(APPTAINER|SINGULARITY)(ENV)?_.*)$/;
+/** `LD_LIBRARY_PATH` names folders of the caller's image. */
+const NOT_PASSED = /^(LD_LIBRARY_PATH|(APPTAINER|SINGULARITY)(ENV)?_.*)$/;
 /** As in Apptainer, any other current directory is bound. */
 const NOT_BOUND = /^\/(bin|etc|lib|lib64|mnt|opt|sbin|usr|var|(dev|proc|sys|\.drvs)(\/.*)?)?$/;
 /** Without the last ones, programs would size themselves for the whole node. */
 const KEPT_WHEN_CLEAN =
-  /^(HOME|TERM|LANG|USER|LOGNAME|(https?|no|all|ftp)_proxy|DRVS_SHARE|(OMP|RAYON)_NUM_THREADS|GOMAXPROCS)$/i;
+  /^(TERM|USER|LOGNAME|(https?|no|all|ftp)_proxy|DRVS_SHARE|(OMP|RAYON)_NUM_THREADS|GOMAXPROCS)$/i;
+
+const ACCEPTED =
+  'bind|B= cleanenv|e env= env-file= home|H= no-home pwd|cwd= shell|s= nv rocm pid|p ipc|i uts userns|u no-privs no-init no-eval no-umask unsquash disable-cache quiet|q silent';
+const REFUSED =
+  'contain|c containall|C compat writable|w writable-tmpfs overlay|o= fakeroot|f mount= scratch|S= workdir|W= net|n network= hostname= app= no-mount= fusemount= add-caps= keep-privs security= cpus= memory= sharens nvccli';
+/** `APPTAINER_NO_HOME` stands for `--no-home`. These options have other variables, or none that acts alone. */
+const OPTION_VARIABLES: Record<string, string[]> = {
+  bind: ['BIND', 'BINDPATH'],
+  pwd: ['PWD', 'CWD'],
+  overlay: ['OVERLAY', 'OVERLAYIMAGE'],
+  scratch: ['SCRATCH', 'SCRATCHDIR'],
+  app: ['APP', 'APPNAME'],
+  env: [],
+  workdir: [],
+  network: [],
+  cpus: [],
+};
 
 const reader = new OptionReader(
   'apptainer exec|run|shell [OPTION...] FILE.sif|drvs://IMAGE [COMMAND...]',
-  'bind|B= cleanenv|e env= env-file= home|H= no-home pwd|cwd= shell|s= nv rocm pid|p ipc|i uts userns|u no-privs no-init no-eval no-umask unsquash disable-cache quiet|q silent',
+  ACCEPTED,
   {
-    refused:
-      'contain|c containall|C compat writable|w writable-tmpfs overlay|o= fakeroot|f mount= scratch|S= workdir|W= net|n network= hostname= app= no-mount= fusemount= add-caps= keep-privs security= cpus= memory= sharens nvccli',
-    repeated: ['bind', 'env'],
+    refused: REFUSED,
+    repeated: ['bind', 'env', 'env-file'],
     endsAtOperand: true,
     exitCode: FATAL,
     product: { name: 'Apptainer', version: `apptainer version ${VERSION}` },
   },
 );
-
-/** $1: the directory; then the variables that outrank the image's, `--`, and the command. */
-const ENTER = `for drvs_script in /.singularity.d/env/*.sh; do [ ! -f "$drvs_script" ] || . "$drvs_script"; done
-cd "$1" || exit ${FATAL}; shift
-while [ "$1" != -- ]; do case $1 in
-  PREPEND_PATH=*) PATH=\${1#*=}:$PATH ;; APPEND_PATH=*) PATH=$PATH:\${1#*=} ;; *) export "$1" ;;
-esac; shift; done
-shift; exec "$@"`;
-const SHELL = 'if [ -x /bin/bash ]; then exec /bin/bash --norc "$@"; fi; exec /bin/sh "$@"';
-const RUN = `if [ -x /.singularity.d/runscript ]; then exec /.singularity.d/runscript "$@"; fi
-echo 'apptainer: error: the image has no runscript; use exec' >&2; exit ${FATAL}`;
 
 const refusal = (message: string, hint?: string): JobError =>
   new JobError(message, { hint, exitCode: FATAL });
@@ -56,7 +59,7 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
   const {
     options,
     operands: [image, ...words],
-  } = reader.read(args);
+  } = reader.read([...optionsIn(env), ...args]);
   if (image === undefined || (subcommand === 'exec' && words.length === 0))
     throw refusal(
       `usage: ${name} ${subcommand} [OPTION...] IMAGE${subcommand === 'exec' ? ' COMMAND...' : ''}`,
@@ -64,26 +67,24 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
   if (env.DRVS_CONTAINER !== undefined) throw refusal('a container cannot start another container');
   const source = sourceOf(image, cwd);
   const binds = await bindsOf(invocation, options);
-  const [directory, home] = [resolve(cwd, options.get('pwd') ?? '.'), homeIn(options, cwd)];
   const variables = await variablesOf(invocation, options);
   const socket = `drvs-container-${invocation.token}`;
   const caller = deps.table.known(invocation.pid);
   const preload = await startContainer(deps, caller, { source, binds, name: socket });
-  const shell = subcommand === 'shell' && options.get('shell');
-  const program =
-    subcommand === 'exec'
-      ? []
-      : shell
-        ? [shell]
-        : ['/bin/sh', '-c', subcommand === 'run' ? RUN : SHELL, name];
+  const changes = changesTo(env, options.has('cleanenv'));
+  const script = entryScript({
+    subcommand,
+    options,
+    image: 'path' in source ? source.path : image,
+    directory: resolve(cwd, options.get('pwd') ?? '.'),
+    home: homeIn(options, cwd) ?? env.HOME ?? '/',
+    variables,
+    preloads: preload ? [changes.LD_PRELOAD ?? '', preload] : undefined,
+  });
   return [
-    ...environmentOf(invocation, options.has('cleanenv'), 'path' in source ? source.path : image),
     // native/container.c gives a shell the terminal also if a script has started it.
-    ...setAll({ DRVS_CONTAINER: subcommand }),
-    ...(home === undefined ? [] : setAll({ HOME: home })),
-    ...setAll({ LD_PRELOAD: preload }),
-    ...['in-container', socket, String(words.length)],
-    ...['/bin/sh', '-c', ENTER, name, directory, ...variables, '--', ...program],
+    ...setAll({ ...changes, DRVS_CONTAINER: subcommand }),
+    ...['in-container', socket, String(words.length), ...ENTRY_SHELL, script, name],
   ];
 };
 
@@ -104,6 +105,16 @@ function readSubcommand({ name, args }: GuestInvocation): [string, readonly stri
   );
 }
 
+function optionsIn(env: GuestInvocation['env']): string[] {
+  return optionsOf(`${ACCEPTED} ${REFUSED}`).flatMap(({ name, value }) =>
+    (OPTION_VARIABLES[name] ?? [name.toUpperCase().replaceAll('-', '_')]).flatMap((key) => {
+      const given = env[`APPTAINER_${key}`] ?? env[`SINGULARITY_${key}`];
+      if (!given) return [];
+      return value !== 'none' ? `--${name}=${given}` : /^(0|f|false)$/i.test(given) ? [] : `--${name}`;
+    }),
+  );
+}
+
 function sourceOf(image: string, cwd: string): ImageSource {
   const [, scheme, rest] = /^([a-z-]+):\/\/(.*)$/s.exec(image) ?? [];
   if (scheme === undefined) return { path: resolve(cwd, image) };
@@ -115,15 +126,10 @@ function sourceOf(image: string, cwd: string): ImageSource {
 }
 
 async function bindsOf(
-  { env, cwd, isFolder, contains }: GuestInvocation,
+  { cwd, isFolder, contains }: GuestInvocation,
   options: Options,
 ): Promise<ContainerBind[]> {
-  const lists = [
-    env.APPTAINER_BIND ?? env.SINGULARITY_BIND,
-    env.APPTAINER_BINDPATH ?? env.SINGULARITY_BINDPATH,
-    options.get('bind'),
-    options.get('home'),
-  ];
+  const lists = [options.get('bind'), options.get('home')];
   const given = new Set(lists.flatMap((list) => list?.split(',') ?? []).filter(Boolean));
   if (given.size > MAX_CONTAINER_BINDS) throw refusal(`more than ${MAX_CONTAINER_BINDS} binds`);
   const binds = new Map<string, ContainerBind>();
@@ -156,15 +162,18 @@ async function variablesOf({ env, read }: GuestInvocation, options: Options): Pr
       name.startsWith(prefix) ? `${name.slice(prefix.length)}=${value}` : [],
     ),
   );
-  const path = options.get('env-file');
-  const file = path === undefined ? '' : (await read(path))?.toString();
-  if (file === undefined) throw refusal(`${path} cannot be read`);
-  const listed = readEnvFile(file);
-  if (listed === null)
-    throw refusal(
-      `${path} needs a shell to evaluate it, which is not supported by DRVS`,
-      'Give such variables with --env.',
-    );
+  const listed: string[] = [];
+  for (const path of options.get('env-file')?.split(',') ?? []) {
+    const file = await read(path);
+    if (!file) throw refusal(`${path} cannot be read`);
+    const words = readEnvFile(file.toString());
+    if (words === null)
+      throw refusal(
+        `${path} needs a shell to evaluate it, which is not supported by DRVS`,
+        'Give such variables with --env.',
+      );
+    listed.push(...words);
+  }
   const all = [...prefixed, ...listed, ...(options.get('env')?.split(/,(?=\w+=)/) ?? [])];
   const malformed = all.find((each) => !/^[A-Za-z_]\w*=/.test(each));
   if (malformed !== undefined) throw refusal(`${malformed} is not of the form NAME=VALUE`);
@@ -173,20 +182,21 @@ async function variablesOf({ env, read }: GuestInvocation, options: Options): Pr
   return all;
 }
 
-function environmentOf({ env }: GuestInvocation, isClean: boolean, image: string): Actions {
-  const dropped = Object.keys(env).filter(
-    (name) => NOT_PASSED.test(name) || (isClean && !KEPT_WHEN_CLEAN.test(name)),
+/** The container gets the caller's other variables unchanged. */
+function changesTo(env: GuestInvocation['env'], isClean: boolean): Record<string, string | undefined> {
+  const isDropped = (name: string): boolean =>
+    NOT_PASSED.test(name) || (isClean && !KEPT_WHEN_CLEAN.test(name));
+  const dropped = Object.fromEntries(
+    Object.keys(env)
+      .filter(isDropped)
+      .map((name) => [name, undefined]),
   );
-  const name = image.split('/').at(-1);
-  return [
-    ...dropped.flatMap((each) => ['unset', each]),
-    ...setAll({
-      PATH: DEFAULT_PATH,
-      PS1: 'Apptainer> ',
-      APPTAINER_CONTAINER: image,
-      SINGULARITY_CONTAINER: image,
-      APPTAINER_NAME: name,
-      SINGULARITY_NAME: name,
-    }),
-  ];
+  if (isClean) return { ...dropped, LANG: 'C' };
+  // What DRVS has added to these is for the task's image.
+  const isOfUser = (path?: string): boolean => Boolean(path) && !/^\/(etc\/|dev\/\.)drvs/.test(path!);
+  return {
+    ...dropped,
+    BASH_ENV: [env.BASH_ENV, env.DRVS_BASH_ENV].find(isOfUser),
+    LD_PRELOAD: env.LD_PRELOAD?.split(/[: ]/).filter(isOfUser).join(':') || undefined,
+  };
 }

@@ -13,7 +13,7 @@ import type { SiteAccess, Task } from '../task.js';
 import { generateRoot, isReservedPath } from '../task-root.js';
 import { type ContainerRoot, isWithin, keyOf } from './container-mounts.js';
 
-/** The command reads the scripts in this folder in the order of their names (apptainer/command.ts). */
+/** The command reads the scripts in this folder in the order of their names (apptainer/entry-script.ts). */
 const VARIABLES_FOLDER = '.singularity.d/env';
 
 type Access = SiteAccess & { gpus: readonly string[] | 'all' };
@@ -82,7 +82,9 @@ async function mount(
     site,
     container: { name: `${pid}${suffix}`, root, image },
   });
-  variables('99-drvs-gpus.sh', mounts.environment ?? []);
+  // The driver's folders follow those of the image and of `--env`.
+  const driver = mounts.environment?.map((each) => each.replace(/^LD_LIBRARY_PATH=/, 'DRVS_DRIVER_PATH='));
+  variables('99-drvs-gpus.sh', driver ?? []);
   return mounts;
 }
 
