@@ -45,19 +45,25 @@ export function containerTests() {
   test('variables rank and expand as in Apptainer, also with names that dash drops', async () => {
     const build = `rm root/bin/sh; cp -L /bin/sh /bin/bash root/bin
       cp -L --parents $(ldd /bin/sh /bin/bash | grep -o '[[:space:]]/[^ ]*' | sort -u) root; cd root/.singularity.d
-      echo 'export TOOL="\${TOOL:-image}" LIST=$LIST:image; source /dev/null; cd /' >env/10-docker2singularity.sh
+      echo 'export TOOL="\${TOOL:-image}" LIST=$LIST:image PATH=/opt/bin:/usr/bin; source /dev/null; cd /' >env/10-docker2singularity.sh
       printf '#!/bin/sh\\nOCI_ENTRYPOINT=\\nexec "$@"\\n' >runscript; cd ../..; mksquashfs root result -quiet -no-progress`;
     writeFileSync(join(folder, 'docker.sif'), sifOf(withBusybox('docker', build)));
     await run('scp docker.sif lab@drvs:');
     const script = `greet() { echo hello; }; export -f greet; export TOOL=caller LIST=caller LANG=C.UTF-8
       for action in exec run; do env a.b=$action apptainer $action docker.sif env | grep '^a.b'; done
       echo 'OWN=read' >own; BASH_ENV=own LD_PRELOAD=libc.so.6 apptainer shell docker.sif <<<'greet; echo $TOOL $LIST $OWN $LD_PRELOAD'
+      apptainer exec docker.sif sh -c 'echo $PATH'
       echo A=1 >first; echo B=2 >second
       for more in '' --no-eval; do apptainer exec $more --env-file first --env-file second --env 'C="$TOOL"' docker.sif sh -c 'echo $A $B $C'; done
       umask 077; APPTAINER_CLEANENV=true apptainer exec --no-umask docker.sif sh -c 'umask; echo $LANG $HOME $PWD; env | grep -c FUNC'
       APPTAINER_CONTAIN=1 apptainer exec docker.sif true; apptainer exec docker.sif none; echo $?`;
     expect((await sh('ana', script)).split('\n')).toEqual([
-      ...['a.b=exec', 'a.b=run', 'hello', 'image :image read libc.so.6', '1 2 "image"', '1 2 "$TOOL"'],
+      ...['a.b=exec', 'a.b=run', 'hello', 'image :image read libc.so.6'],
+      ...[
+        '/opt/bin:/usr/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin:/bin',
+        '1 2 "image"',
+        '1 2 "$TOOL"',
+      ],
       ...['0022', 'C /home/ana /home/ana', '0', expect.stringContaining('--contain is not supported')],
       ...['apptainer: error: none cannot be run: No such file or directory', '255', ''],
     ]);

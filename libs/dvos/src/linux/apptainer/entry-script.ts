@@ -20,6 +20,15 @@ export const ENTRY_SHELL = [
   '[ ! -x /bin/bash ] || exec /bin/bash --norc -c "$@"; exec /bin/sh -c "$@"',
   'sh',
 ];
+/** Apptainer appends the default folders that the `PATH` of a Docker image lacks. */
+const READ_VARIABLES = `for drvs_script in /.singularity.d/env/*.sh; do
+  [ ! -f "$drvs_script" ] || . "$drvs_script"
+  case $drvs_script in */10-docker.sh | */10-docker2singularity.sh)
+    for drvs_folder in ${DEFAULT_PATH.replaceAll(':', ' ')}; do
+      case :$PATH: in *:$drvs_folder:*) ;; *) PATH=$PATH:$drvs_folder ;; esac
+    done ;;
+  esac
+done`;
 /** Apptainer itself interprets the runscript of a Docker image, which keeps variables such as `a.b`. Unlike dash, bash does too. */
 const RUN = `[ -x ${RUNSCRIPT} ] || { echo 'apptainer: error: the image has no runscript; use exec' >&2; exit ${FATAL}; }
 set -- ${RUNSCRIPT} "$@"
@@ -66,7 +75,7 @@ export function entryScript({
     `export ${[...own, `HOME=${home}`, `PATH=${DEFAULT_PATH}`, 'PS1=Apptainer> '].map(quote).join(' ')}`,
     enter,
     options.has('no-umask') && 'umask 022',
-    'for drvs_script in /.singularity.d/env/*.sh; do [ ! -f "$drvs_script" ] || . "$drvs_script"; done',
+    READ_VARIABLES,
     enter,
     ...given,
     `[ -z "\${DRVS_DRIVER_PATH-}" ] || export LD_LIBRARY_PATH="\${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$DRVS_DRIVER_PATH"`,
