@@ -60,7 +60,7 @@ export function containerTests() {
     expect((await sh('ana', script)).split('\n')).toEqual([
       ...['a.b=exec', 'a.b=run', 'hello', 'image :image read libc.so.6'],
       ...[
-        '/opt/bin:/usr/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin:/bin',
+        '/opt/tool:/opt/bin:/usr/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin:/bin',
         '1 2 "image"',
         '1 2 "$TOOL"',
       ],
