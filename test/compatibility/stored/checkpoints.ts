@@ -55,9 +55,12 @@ export async function expectCheckpointResumed(site: StoredSite, pid: number): Pr
   await eventually('it is held', async () => (await site.stack.printed('crashed', pid)).includes('is held'));
   expect(await site.stack.printed('crashed', pid)).toContain('/home/rows has changed since its checkpoint');
   await site.drvs(`kill crashed ${pid} CONT`);
+  // The init of 0.2.0 does not say where its output continues.
+  const notice = site.version === '0.2.0' ? 'may appear twice' : 'repeats the work of a lost run';
   expect(await site.finish('crashed', pid)).toMatch(
-    /^(\d+\n)drvs: .* is held .*\ndrvs: .* may repeat .*\n\1$/,
+    new RegExp(`^(\\d+\n)drvs: .* is held .*\ndrvs: .*${notice}.*\n\\1$`),
   );
+  expect((await site.stack.drvs('logs', 'crashed', String(pid))).stdout).toMatch(/^(\d+\n)\1$/);
 }
 
 /** Only for the lab, and as the last group. */
