@@ -46,7 +46,8 @@ export const joinHandlers = (
 ): Pick<TaskHandlers, 'joined' | 'resumesOutput'> => ({
   resumesOutput(offset) {
     const { record, log, streams } = task;
-    if (offset === undefined && record.lost && record.checkpoints?.last && !record.checkpoints.last.output)
+    const last = record.checkpoints?.last;
+    if (offset === undefined && last?.outputBase !== undefined && !last.output)
       task.notice('the task began under release 0.2.0, so its output since the checkpoint may appear twice');
     if (offset === undefined || record.console) return 0;
     if (streams.isOrphaned && record.outputBase !== undefined) {
