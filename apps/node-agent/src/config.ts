@@ -100,7 +100,37 @@ const Settings = z.object({
   DRVS_LOG_LEVEL: z.enum(['trace', 'debug', 'info', 'warn', 'error']).default('info'),
 });
 
-export type AgentConfig = ReturnType<typeof configOf>;
+export interface AgentConfig {
+  apiUrl: string;
+  apiFingerprint: string | undefined;
+  nodeName: string;
+  data: string;
+  enrolToken: string | undefined;
+  /** Undefined: all of the host less a reserve. */
+  offer: {
+    cpu: number | undefined;
+    memoryMiB: number | undefined;
+    diskGiB: number | undefined;
+    networkMbps: number | undefined;
+  };
+  host: string;
+  ports: PortRange;
+  shutdown: readonly string[] | undefined;
+  watts: readonly string[] | undefined;
+  powercap: string;
+  devices: readonly DeclaredDevice[];
+  pool: string | undefined;
+  /** Undefined: the size of the pool's file system. */
+  poolGiB?: number;
+  cdiFolders?: readonly string[];
+  scratchFolder?: string;
+  quotaCommand?: string;
+  allowsAmx?: boolean;
+  suspendsAtStop?: boolean;
+  guestCpu?: string;
+  logLevel: string;
+  command: Command;
+}
 
 const COMMANDS = ['run', 'stop-containers', 'check', 'join'] as const;
 type Command = (typeof COMMANDS)[number];
@@ -189,7 +219,7 @@ function validSettingsIn(path: string): GivenSettings {
   return Object.fromEntries(settings.filter(([name, value]) => schemas[name]?.safeParse(value).success));
 }
 
-export function configOf(command: Command, given: GivenSettings, file: SettingsFile | null) {
+export function configOf(command: Command, given: GivenSettings, file: SettingsFile | null): AgentConfig {
   const values: GivenSettings = { ...file?.values, ...given };
   const result = Settings.safeParse({ DRVS_NODE_NAME: hostname().split('.')[0]?.toLowerCase(), ...values });
   if (!result.success) {
@@ -214,7 +244,6 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     nodeName: settings.DRVS_NODE_NAME,
     data: settings.DRVS_DATA,
     enrolToken: settings.DRVS_ENROL_TOKEN,
-    /** Undefined: all of the host less a reserve. */
     offer: {
       cpu: settings.DRVS_OFFER_CPU,
       memoryMiB: settings.DRVS_OFFER_MEMORY_MIB,
@@ -227,7 +256,6 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     watts: settings.DRVS_WATTS,
     powercap: settings.DRVS_POWERCAP,
     devices: settings.DRVS_DEVICES ?? [],
-    /** Undefined: the size of the pool's file system. */
     poolGiB: settings.DRVS_OFFER_POOL_GIB,
     cdiFolders: settings.DRVS_CDI,
     scratchFolder: settings.DRVS_SCRATCH,
