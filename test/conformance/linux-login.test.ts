@@ -34,9 +34,8 @@ describeWith('cc')('a login task without processes', () => {
       },
     );
 
-  test('ends although a dead socket, a link, empty folders and the times of containers are left', () => {
-    const leftovers = `mkdir -p /tmp/tmux-1000 /dev/shm/a/b; ${BIND_SOCKET}; ln -s /etc/passwd /tmp/link
-      touch /dev/shm/.drvs-container-times`;
+  test('ends although a dead socket, a link and empty folders are left', () => {
+    const leftovers = `mkdir -p /tmp/tmux-1000 /dev/shm/a/b; ${BIND_SOCKET}; ln -s /etc/passwd /tmp/link`;
     expect(inLogin(`${leftovers}; ./server; echo ended`)).toBe('ended\n');
   }, 120_000);
 

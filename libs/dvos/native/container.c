@@ -254,8 +254,7 @@ static void read_status(void *unused) {
     release_terminal();
     return stop_with(WSTOPSIG(status));
   }
-  ContainerTime used;
-  if (transfer(false, &used, sizeof used)) container_time_credit(&used);
+  transfer(false, &(char){0}, 1);
   kill(settings.witness, SIGKILL);
   release_terminal();
   show_later_output();
@@ -384,9 +383,8 @@ static void deliver_signal(void *unused) {
 static void report_status(void *unused) {
   (void)unused;
   struct signalfd_siginfo caught;
-  struct rusage usage;
   int status;
-  if (read(signal_fd, &caught, sizeof caught) < 0 || wait4(command, &status, WNOHANG | WUNTRACED | WCONTINUED, &usage) <= 0) return;
+  if (read(signal_fd, &caught, sizeof caught) < 0 || waitpid(command, &status, WNOHANG | WUNTRACED | WCONTINUED) <= 0) return;
   if (WIFSTOPPED(status)) {
     if (stopped != NEITHER) return;
     stopped = COMMAND;
@@ -396,12 +394,11 @@ static void report_status(void *unused) {
   }
   if (stopped == COMMAND && kill(settings.caller, SIGCONT) == 0) stopped = NEITHER;
   if (WIFCONTINUED(status)) return;
-  ContainerTime used = container_time_of(command, &usage);
   transfer(true, &status, sizeof status);
   /* The end of a session sends SIGHUP to its foreground group, which may have processes that outlive the command. */
   take_foreground();
   /* The caller keeps the terminal until it has this. */
-  transfer(true, &used, sizeof used);
+  transfer(true, &(char){0}, 1);
   _exit(0);
 }
 

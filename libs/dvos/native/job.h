@@ -2,8 +2,6 @@
 #pragma once
 #include "request.h"
 
-#include "identity/container-times.h"
-
 /* slurm.c: the command's conversation with the primary. */
 void slurm_answer(const char *kind, const char *path, const char *text);
 void slurm_ask(char **fields, size_t count);
@@ -52,11 +50,6 @@ _Noreturn void step_server_main(void);
 
 /* container.c. It returns only if no monitor listens on that name. */
 void container_run(const char *name, char **arguments);
-
-/* container-times.c. The first is for the monitor, once it has reaped the command, and the second for `apptainer`. */
-struct rusage;
-ContainerTime container_time_of(pid_t command, const struct rusage *usage);
-void container_time_credit(const ContainerTime *used);
 
 /* on.c */
 _Noreturn void on_job_host(const char *host, bool wants_console, char **arguments);

@@ -1,8 +1,6 @@
 /* The command of a login task. It ends when the task has had no other process for a while, and holds no files. */
 #include "login.h"
 
-#include "identity/container-times.h"
-
 #include <ftw.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -19,8 +17,8 @@ enum { MAX_OPEN_FOLDERS = 16 };
 
 /* Sockets, FIFOs, links and empty folders hold no data. What cannot be examined may. */
 static int may_hold_data(const char *path, const struct stat *file, int kind, struct FTW *place) {
-  (void)place;
-  return kind == FTW_DNR || kind == FTW_NS || (S_ISREG(file->st_mode) && strcmp(path, CONTAINER_TIMES) != 0);
+  (void)path, (void)place;
+  return kind == FTW_DNR || kind == FTW_NS || S_ISREG(file->st_mode);
 }
 
 /* These folders end with the task. */

@@ -1,10 +1,6 @@
 /* CPU time and peak memory. */
 #include "library.h"
 
-#include "container-times.h"
-
-#include <fcntl.h>
-#include <sys/file.h>
 #include <sys/resource.h>
 #include <sys/times.h>
 #include <time.h>
@@ -64,34 +60,6 @@ static void add_us(struct timeval *time, int64_t more) {
   *time = us > 0 ? (struct timeval){us / 1000000, us % 1000000} : (struct timeval){0};
 }
 
-/* What containers have used below a child that was just waited for. Without one: below all children that this process has reaped. */
-static ContainerTime container_time(pid_t child) {
-  ContainerTime sum = {0}, entries[64];
-  long fd = KERNEL(openat, AT_FDCWD, (long)CONTAINER_TIMES, O_RDONLY | O_CLOEXEC), count;
-  if (fd < 0) return sum;
-  int own = KERNEL(getpid, 0), pid = child ?: own, parent = child ? own : KERNEL(getppid, 0);
-  while (KERNEL(flock, fd, LOCK_SH) == -EINTR) continue;
-  while ((count = KERNEL(read, fd, (long)entries, sizeof entries)) > 0) {
-    for (const ContainerTime *entry = entries; entry < entries + count / sizeof *entry; entry++) {
-      if (is_entry_of(entry, pid, parent)) add_container_time(&sum, entry);
-      else if (entry->parent == pid && KERNEL(kill, entry->pid) == 0) add_container_time(&sum, &(ContainerTime){.us = {-entry->us[USER], -entry->us[SYSTEM]}});
-    }
-  }
-  /* Another thread may have forked meanwhile. */
-  KERNEL(flock, fd, LOCK_UN);
-  KERNEL(close, fd);
-  return sum;
-}
-
-static void add_containers(struct rusage *usage, pid_t child) {
-  /* Every process has faults, so none was reaped. */
-  if (usage->ru_minflt == 0 && !child) return;
-  ContainerTime used = container_time(child);
-  add_us(&usage->ru_utime, used.us[USER]);
-  add_us(&usage->ru_stime, used.us[SYSTEM]);
-  if (usage->ru_maxrss < used.peak_kib) usage->ru_maxrss = used.peak_kib;
-}
-
 /* `kind` is USER or CHILDREN_USER. */
 static void correct_usage(struct rusage *usage, const Row *row, int kind) {
   if (!row) return;
@@ -105,9 +73,7 @@ static void correct_own_usage(int who, struct rusage *usage, RowFinder *find) {
 }
 
 WRAPPER(int, getrusage, int who, struct rusage *usage) {
-  int outcome = CORRECTED(NEXT(getrusage)(who, usage), correct_own_usage(who, usage, current_row));
-  if (outcome == 0 && who == RUSAGE_CHILDREN) add_containers(usage, 0);
-  return outcome;
+  return CORRECTED(NEXT(getrusage)(who, usage), correct_own_usage(who, usage, current_row));
 }
 
 static void correct_times(struct tms *times, RowFinder *find) {
@@ -120,13 +86,7 @@ static void correct_times(struct tms *times, RowFinder *find) {
 }
 
 VERSIONED_WRAPPER(clock_t, times, struct tms *times) {
-  clock_t elapsed = CORRECTED(NEXT(times)(times), (correct_times(times, current_row), result += table.elapsed_ticks));
-  struct rusage reaped;
-  if (!times || elapsed == -1 || KERNEL(getrusage, RUSAGE_CHILDREN, (long)&reaped) < 0 || reaped.ru_minflt == 0) return elapsed;
-  ContainerTime used = container_time(0);
-  times->tms_cutime += used.us[USER] / TICK_US;
-  times->tms_cstime += used.us[SYSTEM] / TICK_US;
-  return elapsed;
+  return CORRECTED(NEXT(times)(times), (correct_times(times, current_row), result += table.elapsed_ticks));
 }
 
 static pid_t with_corrected_usage(pid_t child, struct rusage *usage) {
@@ -138,9 +98,7 @@ static pid_t with_corrected_usage(pid_t child, struct rusage *usage) {
 }
 
 WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usage) {
-  pid_t child = with_corrected_usage(NEXT(wait4)(wanted, status, options, usage), usage);
-  if (child > 0 && usage) add_containers(usage, child);
-  return child;
+  return with_corrected_usage(NEXT(wait4)(wanted, status, options, usage), usage);
 }
 
 WRAPPER(pid_t, wait3, int *status, int options, struct rusage *usage) { return wrap_wait4(-1, status, options, usage); }
