@@ -274,13 +274,14 @@ export const LinuxServices = {
   },
   /** Unpacks an image on this node, which can take minutes. Only a supervisor of release 0.5.0 asks for it. */
   'container.unpack': { params: ContainerImage, result: Done },
-  /** Unpacks the image, and starts a container in the task, which waits for its command on the socket `name` (native/container.c). */
+  /** Unpacks the image, and has the task's process that listens on the socket `name` enter a new container (native/container.c). */
   'container.enter': {
     params: z.object({
       pid: Pid,
       name: z.string().regex(/^[\w-]{1,64}$/),
       image: ContainerImage,
       binds: z.array(ContainerBind).max(MAX_CONTAINER_BINDS),
+      hasOwnIpc: z.boolean(),
     }),
     /** The images that the task has mounted, and the value of LD_PRELOAD that the container needs. */
     result: z.object({ images: z.array(ImageDigest), preload: z.string().optional() }),

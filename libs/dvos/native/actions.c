@@ -145,14 +145,9 @@ static void ask(void) {
   slurm_ask(next - count, count);
 }
 
-/* A monitor that was started while the task was being saved is not part of the restored task, so another is requested. */
-static void run_in_container(void) {
-  static int attempts;
-  const char *name = take();
-  container_run(name, next);
-  if (++attempts == 5) fail(255, "error: cannot reach the container: %m");
-  next += count_of(next);
-  slurm_ask(NULL, 0);
+static _Noreturn void execute_in_container(void) {
+  int count = atoi(take());
+  container_execute(next, slurm_arguments, count);
 }
 
 void actions_run(char **words) {
@@ -180,7 +175,8 @@ void actions_run(char **words) {
     else if IS("signal") ranks_signal(atoi(take()), true);
     else if IS("signal-launcher") ranks_signal(atoi(take()), false);
     else if IS("on") continue_on_host();
-    else if IS("in-container") run_in_container();
+    else if IS("supervise") container_supervise();
+    else if IS("in-container") execute_in_container();
     else if IS("serve") step_server_main();
     else if IS("exec") execute_rest();
     else fail(EXIT_OWN_FAILURE, "unknown action %s: this node and the DRVM's primary run different releases. Try again after the upgrade", action);

@@ -77,7 +77,6 @@ int remote_shell_main(char **arguments);
 int query_main(const char *name, char **arguments);
 int slurm_main(const char *name, char **arguments);
 int actions_main(char **words);
-int container_monitor_main(void);
 int container_command_main(char **command);
 int login_server_main(void);
 int login_forward_main(const char *port);

@@ -3,6 +3,7 @@
 #include "request.h"
 
 /* slurm.c: the command's conversation with the primary. */
+extern char **slurm_arguments;
 void slurm_answer(const char *kind, const char *path, const char *text);
 void slurm_ask(char **fields, size_t count);
 void slurm_forget(void);
@@ -48,8 +49,11 @@ bool step_memory_is_marked(void);
 /* step-server.c */
 _Noreturn void step_server_main(void);
 
-/* container.c. It returns only if no monitor listens on that name. */
-void container_run(const char *name, char **arguments);
+/* container.c */
+void container_listen(const char *token);
+void container_watch(void);
+void container_supervise(void);
+_Noreturn void container_execute(char **shell, char **own, int count);
 
 /* on.c */
 _Noreturn void on_job_host(const char *host, bool wants_console, char **arguments);

@@ -92,7 +92,6 @@ int main(int count, char **arguments) {
   }
   run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();
-  if (strcmp(name, "drvs-container") == 0) return container_monitor_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);
   if (strcmp(name, "on-ssh") == 0) return remote_shell_main(arguments + 1);
   if (strcmp(name, "nodes") == 0 || strcmp(name, "tasks") == 0) return query_main(name, arguments + 1);

@@ -9,6 +9,7 @@ enum { MAX_READ_BYTES = 512 * 1024 + 1 };
 
 static Request request;
 static Buffer invocation, subject;
+char **slurm_arguments;
 
 static char *hex_of(const uint8_t *bytes, size_t length) {
   char *text = calloc(length + 1, 2);
@@ -97,11 +98,13 @@ static void carry_out_response(void) {
   buffer_free(&response);
 }
 
+static bool starts_container(const char *name) { return strcmp(name, "apptainer") == 0 || strstr(name, "singularity"); }
+
 /* Whether a slow first response is reported. Some commands wait by design, and tools take all of sbatch's output for the id. */
 static bool reports_wait(const char *name) {
   if (strcmp(name, "sbatch") == 0) return !slurm_has_one_pipe();
   if (strcmp(name, "srun") == 0 || strcmp(name, "salloc") == 0) return isatty(STDERR) && !getenv("SLURM_JOB_ID");
-  return strcmp(name, "ssh") != 0 && strcmp(name, "apptainer") != 0 && !strstr(name, "singularity");
+  return strcmp(name, "ssh") != 0 && !starts_container(name);
 }
 
 int slurm_main(const char *name, char **arguments) {
@@ -115,11 +118,13 @@ int slurm_main(const char *name, char **arguments) {
   mode_t mask = umask(0);
   umask(mask);
   buffer_append_string(&invocation, name);
-  buffer_append_string(&invocation, hex_of(random, sizeof random));
+  const char *token = hex_of(random, sizeof random);
+  buffer_append_string(&invocation, token);
+  if (starts_container(name)) container_listen(token);
   buffer_append_string(&invocation, directory);
   add_number(mask);
   add_number(slurm_has_one_pipe());
-  add_list(arguments);
+  add_list(slurm_arguments = arguments);
   if (strcmp(name, "sbatch") == 0 || strcmp(name, "srun") == 0) limits_export();
   add_list(environ);
   signal(SIGPIPE, SIG_IGN);
@@ -133,5 +138,6 @@ int slurm_main(const char *name, char **arguments) {
       send_fields("slurm-next", &subject);
     }
     if (request.fields.length > 0) request_watch(&request);
+    container_watch();
   }
 }

@@ -21,15 +21,17 @@ import {
 
 jest.setTimeout(SLOW_MS);
 
-const JOB_CONTROL = join(import.meta.dirname, '../programs/job-control.py');
-const CHILD_TIMES = join(import.meta.dirname, '../programs/child-times.py');
+const PROGRAMS = join(import.meta.dirname, '../programs');
 
 export function containerTests() {
   beforeAll(async () => {
     writeFileSync(join(folder, 'one.sif'), busyboxSif('one'));
     writeFileSync(join(folder, 'two.sif'), busyboxSif('two'));
     writeFileSync(join(folder, 'device.sif'), busyboxSif('device', "-p 'device c 644 0 0 1 3'"));
-    await run(`scp one.sif two.sif device.sif '${JOB_CONTROL}' '${CHILD_TIMES}' lab@drvs:`);
+    await run(`scp one.sif two.sif device.sif lab@drvs:`);
+    await run(
+      `(cd '${PROGRAMS}'; tar -c job-control.py child-times.py keeps-capabilities.py) | ssh lab@drvs tar -x`,
+    );
   });
 
   test('exec, run and shell see the image, the home, the binds and the variables', async () => {
@@ -99,6 +101,61 @@ export function containerTests() {
     expect(await sh('beto', 'grep -c drvs-container /proc/mounts')).toBe('0\n');
     const terminal = `ssh -qtt lab@drvs "apptainer exec one.sif sh -ic 'set -o | grep monitor >/dev/tty; exit 3'"`;
     expect(await run(`${terminal} || echo $?`)).toMatch(/^monitor +on\r\n3\n$/m);
+  });
+
+  test('the command is its caller’s child, and containers of one task can read each other’s descriptors', async () => {
+    const script = `apptainer exec one.sif sh -c 'exec 3</opt/tool/version; echo $$ $PPID >/tmp/pids; exec sleep 600' &
+      until [ -s /tmp/pids ]; do sleep 0.05; done; echo $! $$ | diff - /tmp/pids
+      apptainer exec two.sif cat /proc/$!/fd/3; cat /proc/$!/fd/3; kill $!
+      diff <(stat -c %u:%g /home/*) <(apptainer exec one.sif stat -c %u:%g /home/*)`;
+    expect(await sh('ana', script)).toBe('one\none\n');
+  });
+
+  test('a program that keeps the capabilities of entering a container is killed', async () => {
+    await sh('beto', 'echo private >secret');
+    const script = `{ python3 keeps-capabilities.py one.sif /home/beto/secret; } 2>/dev/null; echo $?
+      apptainer exec one.sif cat /home/beto/secret`;
+    expect(await sh('ana', script)).toBe(
+      "received\n137\ncat: can't open '/home/beto/secret': Permission denied\n",
+    );
+  });
+
+  test('with --pid, the processes of a container end with its command', async () => {
+    const script = `apptainer exec --pid one.sif sh -c 'setsid sh -c "sleep 602 & wait" & sleep 0.2; exit 3' | cat
+      echo \${PIPESTATUS[0]}; pgrep -c -f '^sleep 602'
+      apptainer exec -p one.sif sh -c 'trap "exit 4" USR1; touch /tmp/began; sleep 602 & wait' &
+      until [ -e /tmp/began ]; do sleep 0.05; done; kill -USR1 $!; wait $!; echo $?`;
+    expect(await sh('ana', script)).toBe('3\n0\n4\n');
+  });
+
+  test('a container with --ipc has its own IPC objects, and keeps its job in place', async () => {
+    const count = 'wc -l </proc/sysvipc/shm';
+    const id = await submit(
+      'ana',
+      '--mem=100',
+      `ipcmk -M 4096 >/dev/null; apptainer exec one.sif sh -c '${count}'
+      apptainer exec --ipc one.sif sh -c '${count}; ${gate('ipc')}'`,
+    );
+    await untilOutput('ana', id, /^2\n1\n$/);
+    await expect(move(await taskOf(id))).rejects.toThrow('it runs a container with --ipc');
+    await open('ipc');
+    await untilJob(id, { state: 'COMPLETED' });
+  });
+
+  labTest('a job moves while it starts one container after another', async () => {
+    const id = await submit(
+      'ana',
+      '--mem=100',
+      `each() { for ((n = 0; n == 0 || $(ls /home/shared | grep -c loop.open) == 0; n++)); do
+          [ "$(apptainer exec $1 one.sif sh -c 'cat /opt/tool/version; echo $0' $n)" = one$'\\n'$n ] || echo wrong
+        done; }
+      echo ready; each & each --pid; wait`,
+    );
+    await untilOutput('ana', id, /ready/);
+    for (let moves = 0; moves < 10; moves++) await move(await taskOf(id));
+    await open('loop');
+    await untilJob(id, { state: 'COMPLETED' });
+    expect(await outputOf('ana', id)).toBe('ready\n');
   });
 
   test('signals, exit codes and pipes act on a container as on a child', async () => {

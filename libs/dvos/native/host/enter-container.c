@@ -1,102 +1,37 @@
 /*
- * drvs-enter-container INIT IDS NAME ROOT POINT LIBC [group FOLDER -|rw SOURCE DESTINATION|ro SOURCE DESTINATION]...
+ * drvs-enter-container INIT SIBLING IDS NAME ROOT POINT LIBC own|shared [rw|ro SOURCE DESTINATION]...
  *
- * Adds a process to the task whose init has the host pid INIT. It has a mount namespace of its own, whose root is the task's mount at
- * POINT, and runs ../container.c with a socket that listens on NAME. Unless ROOT is empty, that folder of the host is first mounted at POINT.
+ * Creates the namespaces of a container in the task whose init has the host pid INIT, and passes them to the process that listens on NAME.
+ * The container's root is the task's mount at POINT. Unless ROOT is empty, that folder of the host is first mounted there.
+ * `own` adds an IPC namespace.
  *
- * This program stays outside the task's pid namespace. It forks only after it has given up its capabilities and taken the init's
- * seccomp filter, so no process that the task can see is ever privileged.
+ * A process without capabilities can enter only a mount namespace that belongs to a user namespace of its own. So containers have a
+ * nested one with the same ids. They share that of the process SIBLING, if it exists, since MPI's ranks read each other's memory.
+ *
+ * This program and its forks stay outside the task's pid namespace.
  */
 #define _GNU_SOURCE
 #include "become.h"
+#include "container-entry.h"
 #include "identity.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <sched.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/ptrace.h>
-#include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 
 #define ROOTS IDENTITY_FOLDER "/containers"
 /* Since Linux 5.2, with these numbers on x86-64 and arm64. Older headers lack them. */
 enum { SYS_OPEN_TREE = 428, SYS_MOVE_MOUNT = 429, CLONE_RECURSIVELY = 0x8001, FROM_DESCRIPTOR = 0x4, TO_LINK_TARGET = 0x10 };
-enum { GET_FILTER = 0x420c, MAX_FILTERS = 4, MAX_MOUNTS = 256, LISTENER = 3 };
-
-static struct sock_fprog filters[MAX_FILTERS];
-
-static long must(long result, const char *action) {
-  if (result < 0) err(1, "cannot %s", action);
-  return result;
-}
-
-static int open_of(const char *process, const char *name, int flags) {
-  char path[PATH_MAX];
-  snprintf(path, sizeof path, "/proc/%s/%s", process, name);
-  return must(open(path, flags | O_CLOEXEC), "find the task");
-}
-
-/* The agent may have inherited descriptors of the host. */
-static void close_inherited(void) {
-  DIR *list = opendir("/proc/self/fd");
-  if (!list) err(1, "cannot list the open files");
-  for (struct dirent *entry; (entry = readdir(list));) {
-    if (atoi(entry->d_name) >= LISTENER && atoi(entry->d_name) != dirfd(list)) close(atoi(entry->d_name));
-  }
-  closedir(list);
-}
-
-static void read_filters(pid_t init) {
-  static struct sock_filter programs[MAX_FILTERS][BPF_MAXINSNS];
-  int status;
-  must(ptrace(PTRACE_SEIZE, init, 0, 0) || ptrace(PTRACE_INTERRUPT, init, 0, 0) ? -1 : waitpid(init, &status, __WALL), "stop the task's init");
-  for (long index = 0; index < MAX_FILTERS; index++) {
-    long length = syscall(SYS_ptrace, GET_FILTER, init, index, programs[index]);
-    if (length < 0 && errno == ENOENT && index > 0) break;
-    filters[index] = (struct sock_fprog){must(length, "read the task's seccomp filter"), programs[index]};
-  }
-  ptrace(PTRACE_DETACH, init, 0, status >> 16 ? 0 : WSTOPSIG(status));
-}
-
-static void take_limits(const char *init) {
-  for (int resource = 0; resource < RLIM_NLIMITS; resource++) {
-    struct rlimit limit;
-    must(prlimit(atoi(init), resource, NULL, &limit) ?: setrlimit(resource, &limit), "take the task's limits");
-  }
-  char score[16];
-  int from = open_of(init, "oom_score_adj", O_RDONLY), to = open_of("self", "oom_score_adj", O_WRONLY);
-  must(write(to, score, must(read(from, score, sizeof score), "read the OOM score")), "set the OOM score");
-  close(from);
-  close(to);
-}
-
-static void join_group(const char *folder) {
-  char path[PATH_MAX];
-  snprintf(path, sizeof path, "%s/cgroup.procs", folder);
-  int fd = must(open(path, O_WRONLY | O_CLOEXEC), "find the task's control group");
-  must(write(fd, "0", 1), "join the task's control group");
-  close(fd);
-}
-
-static void join_namespaces(const char *init) {
-  static const char *const NAMES[] = {"ns/ipc", "ns/uts", "ns/net", "ns/pid", "ns/time", "ns/mnt", "ns/user"};
-  enum { COUNT = sizeof NAMES / sizeof *NAMES };
-  int fds[COUNT];
-  for (int at = 0; at < COUNT; at++) fds[at] = open_of(init, NAMES[at], O_RDONLY);
-  for (int at = 0; at < COUNT; at++) must(setns(fds[at], 0) ?: close(fds[at]), "join the task's namespaces");
-  must(setgroups(0, NULL) ?: setresgid(0, 0, 0) ?: setresuid(0, 0, 0), "become the task's root");
-}
+enum { MAX_MOUNTS = 256 };
 
 static int copy_tree(const char *path) { return syscall(SYS_OPEN_TREE, AT_FDCWD, path, CLONE_RECURSIVELY | O_CLOEXEC); }
 static int attach(int tree, const char *path) { return syscall(SYS_MOVE_MOUNT, tree, "", AT_FDCWD, path, FROM_DESCRIPTOR | TO_LINK_TARGET) ?: close(tree); }
@@ -116,11 +51,6 @@ static void install_library(const char *libc) {
   must(ftruncate(to, size) ?: close(to) ?: close(from), "write the identity library");
   copy_table(IDENTITY_LIBRARY, draft);
   must(rename(draft, path), "install the identity library");
-}
-
-static void keep_capabilities(uint32_t set) {
-  struct __user_cap_data_struct sets[2] = {{.effective = set, .permitted = set}};
-  must(syscall(SYS_capset, &(struct __user_cap_header_struct){_LINUX_CAPABILITY_VERSION_3, 0}, sets), "give up capabilities");
 }
 
 /* The host's root opens these through the container's root, so no bind may hide one, as it could by a link in the image. */
@@ -148,10 +78,10 @@ static void change_root(const char *point, char *ids, char **binds) {
     if (entry->d_name[0] != '.') umount2(entry->d_name, MNT_DETACH);
   }
   closedir(roots);
-  for (int capability = 0; prctl(PR_CAPBSET_READ, capability) >= 0; capability++) must(prctl(PR_CAPBSET_DROP, capability), "give up capabilities");
   must(chdir("/") ?: prctl(PR_SET_KEEPCAPS, 1), "keep a capability");
   become(ids);
-  keep_capabilities(1 << CAP_SYS_ADMIN);
+  struct __user_cap_data_struct kept[2] = {{.effective = 1 << CAP_SYS_ADMIN, .permitted = 1 << CAP_SYS_ADMIN}};
+  must(syscall(SYS_capset, &(struct __user_cap_header_struct){_LINUX_CAPABILITY_VERSION_3, 0}, kept), "give up capabilities");
   for (char **bind = binds; *bind && count < MAX_MOUNTS; bind += 3) {
     if ((trees[count++] = copy_tree(bind[1])) < 0) err(1, "the bind source %s cannot be used", bind[1]);
   }
@@ -165,8 +95,8 @@ static void change_root(const char *point, char *ids, char **binds) {
     if (attach(trees[at], binds[2]) < 0) err(1, "%s cannot be bound at %s", binds[1], binds[2]);
     if (strcmp(binds[0], "ro") != 0) continue;
     must(statvfs(binds[2], &system), "examine a bind");
-    unsigned long kept = system.f_flag & (ST_NOSUID | ST_NODEV | ST_NOEXEC);
-    must(mount(NULL, binds[2], NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | kept, NULL), "make a bind read-only");
+    unsigned long flags = system.f_flag & (ST_NOSUID | ST_NODEV | ST_NOEXEC);
+    must(mount(NULL, binds[2], NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | flags, NULL), "make a bind read-only");
   }
   for (int at = 0; at < GUARDED_COUNT; at++) {
     struct stat after = {0};
@@ -175,57 +105,59 @@ static void change_root(const char *point, char *ids, char **binds) {
   }
 }
 
-/* The second fork leaves the process to the task's init. It has a session of its own, as this one lies outside the task. */
-static void start(int program, int listener, int null) {
-  int report[2], error = 0;
-  must(pipe2(report, O_CLOEXEC), "create a pipe");
-  if (must(fork(), "start a process") == 0) {
-    for (int stream = 0; stream < LISTENER; stream++) dup2(null, stream);
-    pid_t child = fork();
-    if (child > 0) _exit(0);
-    if (child == 0 && setsid() > 0 && dup2(listener, LISTENER) >= 0) fexecve(program, (char *[]){"drvs-container", NULL}, (char *[]){NULL});
-    _exit(write(report[1], &errno, sizeof errno) < 0);
-  }
-  close(report[1]);
-  wait(NULL);
-  if (read(report[0], &error, sizeof error) > 0) errx(1, "cannot start a process: %s", strerror(error));
-}
-
-int main(int count, char **arguments) {
-  if (count < 7 || (count - 7) % 3 != 0) errx(2, "usage: drvs-enter-container INIT IDS NAME ROOT POINT LIBC [KIND SOURCE DESTINATION]...");
-  char *init = arguments[1], *name = arguments[3], *root = arguments[4], *point = arguments[5], **rest = arguments + 7;
-  close_inherited();
-  /* No other descriptor may get the listener's number. */
-  must(dup2(0, LISTENER), "reserve a descriptor");
-  read_filters(atoi(init));
-  take_limits(init);
-  for (; *rest && strcmp(*rest, "group") == 0; rest += 3) join_group(rest[1]);
-  int tree = *root ? must(copy_tree(root), "find the image") : -1;
-  join_namespaces(init);
-
-  struct sockaddr_un address = {.sun_family = AF_UNIX};
-  strncpy(address.sun_path + 1, name, sizeof address.sun_path - 2);
-  int listener = must(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), "create a socket");
-  int bound = bind(listener, (void *)&address, offsetof(struct sockaddr_un, sun_path) + 1 + strlen(address.sun_path + 1));
-  /* The request is a repeated one. */
-  if (bound < 0 && errno == EADDRINUSE) return 0;
-  must(bound ?: listen(listener, 1), "listen");
-
+/* Adds the image and the identity library to the task's mounts. */
+static void join_task(int init, const char *root, const char *point, const char *libc) {
+  int tree = *root ? must(copy_tree(root), "find the image") : -1, user = open_of(init, "ns/user", O_RDONLY);
+  must(setns(open_of(init, "ns/mnt", O_RDONLY), 0) ?: setns(user, 0), "join the task's namespaces");
+  must(setgroups(0, NULL) ?: setresgid(0, 0, 0) ?: setresuid(0, 0, 0), "become the task's root");
   umask(0);
   mkdir(IDENTITY_FOLDER, 0755);
   mkdir(ROOTS, 0700);
   mkdir(point, 0700);
   if (tree >= 0) must(attach(tree, point), "mount the image in the task");
-  install_library(arguments[6]);
-  int program = must(open("/.drvs/bin/drvs-init", O_RDONLY | O_CLOEXEC), "open drvs-init");
-  int null = must(open("/dev/null", O_RDWR | O_CLOEXEC), "open /dev/null");
-  change_root(point, arguments[2], rest);
+  install_library(libc);
+}
 
-  keep_capabilities(0);
-  must(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "give up privileges");
-  for (int at = 0; at < MAX_FILTERS && filters[at].len > 0; at++) {
-    must(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, filters + at), "install the task's seccomp filter");
+/* Returns when the fork has stopped. A fork that fails has printed the reason. */
+static void await_fork(pid_t pid) {
+  int status;
+  must(waitpid(pid, &status, WUNTRACED), "wait for a process");
+  if (!WIFSTOPPED(status) && status != 0) exit(1);
+}
+
+/* Maps each id of the task to itself. Only a process in the parent namespace may do that. */
+static void map_ids(int init, pid_t builder) {
+  pid_t mapper = must(fork(), "start a process");
+  if (mapper > 0) return await_fork(mapper);
+  must(setns(open_of(init, "ns/user", O_RDONLY), 0), "join the task's namespaces");
+  for (const char *const *name = (const char *const[]){"uid_map", "gid_map", NULL}; *name; name++) {
+    FILE *from = fdopen(must(open_of(init, *name, O_RDONLY), "read the task's ids"), "r");
+    char *map;
+    size_t length;
+    FILE *to = open_memstream(&map, &length);
+    for (unsigned first, count; fscanf(from, "%u %*u %u", &first, &count) == 2;) fprintf(to, "%u %u %u\n", first, first, count);
+    must(fclose(to) ?: write(open_of(builder, *name, O_WRONLY), map, length), "map the container's ids");
   }
-  start(program, listener, null);
+  exit(0);
+}
+
+int main(int count, char **arguments) {
+  if (count < 9 || count % 3 != 0) errx(2, "usage: drvs-enter-container INIT SIBLING IDS NAME ROOT POINT LIBC own|shared [KIND SOURCE DESTINATION]...");
+  int init = atoi(arguments[1]), shared = open_of(atoi(arguments[2]), "ns/user", O_RDONLY), has_own_ipc = strcmp(arguments[8], "own") == 0;
+  pid_t builder = must(fork(), "start a process");
+  if (builder == 0) {
+    join_task(init, arguments[5], arguments[6], arguments[7]);
+    change_root(arguments[6], arguments[3], arguments + 9);
+    if (setns(shared, CLONE_NEWUSER) < 0 && unshare(CLONE_NEWUSER) < 0)
+      err(1, "the node refuses a user namespace; check its sysctls user.max_user_namespaces and kernel.unprivileged_userns_clone");
+    must(unshare(CLONE_NEWNS | (has_own_ipc ? CLONE_NEWIPC : 0)) ?: prctl(PR_SET_PDEATHSIG, SIGKILL), "create a mount namespace");
+    return raise(SIGSTOP);
+  }
+  await_fork(builder);
+  if (read(open_of(builder, "gid_map", O_RDONLY), &(char){0}, 1) == 0) map_ids(init, builder);
+  int namespaces[] = {open_of(builder, "ns/user", O_RDONLY), open_of(builder, "ns/mnt", O_RDONLY), open_of(builder, "ns/ipc", O_RDONLY)};
+  kill(builder, SIGKILL);
+  waitpid(builder, NULL, 0);
+  pass_namespaces(init, arguments[4], namespaces, 2 + has_own_ipc);
   return 0;
 }

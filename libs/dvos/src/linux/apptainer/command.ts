@@ -68,9 +68,12 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
   const source = sourceOf(image, cwd);
   const binds = await bindsOf(invocation, options);
   const variables = await variablesOf(invocation, options);
-  const socket = `drvs-container-${invocation.token}`;
-  const caller = deps.table.known(invocation.pid);
-  const preload = await startContainer(deps, caller, { source, binds, name: socket });
+  const preload = await startContainer(deps, deps.table.known(invocation.pid), {
+    source,
+    binds,
+    name: `drvs-container-${invocation.token}`,
+    hasOwnIpc: options.has('ipc'),
+  });
   const changes = changesTo(env, options.has('cleanenv'));
   const script = entryScript({
     subcommand,
@@ -82,9 +85,9 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
     preloads: preload ? [changes.LD_PRELOAD ?? '', preload] : undefined,
   });
   return [
-    // native/container.c gives a shell the terminal also if a script has started it.
     ...setAll({ ...changes, DRVS_CONTAINER: subcommand }),
-    ...['in-container', socket, String(words.length), ...ENTRY_SHELL, script, name],
+    ...(options.has('pid') ? ['supervise'] : []),
+    ...['in-container', String(words.length), ...ENTRY_SHELL, script, name],
   ];
 };
 

@@ -1,4 +1,4 @@
-/** Has the agent of a task's node prepare a container in that task. */
+/** Has the agent of a task's node put the process of an `apptainer` command into a container. */
 
 import { type ContainerBind, type ContainerImage, DrvsError, isUnknownMethod, msg } from '@drvs/contracts';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -10,11 +10,11 @@ export type ImageSource = { path: string } | { image: string };
 
 type Deps = Parts<'table' | 'peers' | 'spec' | 'signal'>;
 
-/** @param name of the socket on which the container waits for its command. @returns what its programs must preload */
+/** @param name of the socket on which that process listens. @returns what its programs must preload */
 export async function startContainer(
   deps: Deps,
   caller: Task,
-  { source, ...request }: { source: ImageSource; name: string; binds: ContainerBind[] },
+  { source, ...request }: { source: ImageSource; name: string; binds: ContainerBind[]; hasOwnIpc: boolean },
 ): Promise<string | undefined> {
   const { table, peers, signal } = deps;
   const { index, pid, record } = caller;

@@ -106,11 +106,6 @@ export class SliceTasks {
     return this.all.map(({ group }) => group);
   }
 
-  /** The task's control group in each hierarchy. */
-  groupFoldersOf(task: Task): string[] {
-    return this.slice.node.hierarchies.foldersOf(this.#groupPath(task));
-  }
-
   /** Reads the tasks that a former agent has left. */
   adopt(): void {
     const folder = this.slice.folder.tasks;

@@ -90,7 +90,7 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-read-as'), ['-static', '-Werror', source('read-as.c')]);
     await compile(join(folder, 'drvs-enter-container'), [
       '-static',
-      ...['enter-container.c', 'identity-table.c'].map(source),
+      ...['enter-container.c', 'container-entry.c', 'identity-table.c'].map(source),
     ]);
     await compile(join(folder, 'drvs-file-calls'), ['-static', source('file-calls.c')]);
     await compile(join(folder, 'drvs-backup-probe'), ['-static', source('backup-probe.c')]);

@@ -3,7 +3,12 @@
  * checkpoint is made to name those, and the restored process has the same file open through the task's mount.
  */
 import { type Localizable, msg } from '@drvs/contracts';
-import { type ContainerView, ContainerViews, type Location } from '../containers/container-mounts.js';
+import {
+  type ContainerView,
+  ContainerViews,
+  type Location,
+  namespaceOf,
+} from '../containers/container-mounts.js';
 import type { CheckpointImages } from './checkpoint-images.js';
 import { pinnedError } from './obstacles.js';
 import { isDeletedTarget, isPrivate } from './open-files.js';
@@ -21,6 +26,12 @@ export function removedBindObstacle(pids: readonly number[]): Localizable | unde
     path &&
     msg`what its container has bound at ${path} was removed or replaced; it can move once that container has ended`
   );
+}
+
+export function ownIpcObstacle(pids: readonly number[]): Localizable | undefined {
+  const namespaces = new Set(pids.map((pid) => namespaceOf(pid, 'ipc')).filter(Boolean));
+  if (namespaces.size <= 1) return undefined;
+  return 'it runs a container with --ipc; it can move once that container has ended, or without that option';
 }
 
 /** A restore binds by name, and follows links that may be new. So these must be the same afterwards. */

@@ -8,7 +8,7 @@ import type { ContainerRoot } from '../containers/container-mounts.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
-import { removedBindObstacle, renamedBindsOf, useTaskPaths } from './container-files.js';
+import { ownIpcObstacle, removedBindObstacle, renamedBindsOf, useTaskPaths } from './container-files.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { cpuTimeRisk, identityObstacle, identityRisk } from './identity-risks.js';
@@ -67,6 +67,7 @@ export async function requireSavableFiles(
     directoryObstacle(files) ??
     walkObstacle((await walkedFiles(copied))[0]?.path) ??
     removedBindObstacle(pids) ??
+    ownIpcObstacle(pids) ??
     leaseObstacle(files) ??
     unnamedFileObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??

@@ -29,7 +29,8 @@ export const pointOf = (root: ContainerRoot): string => `${ROOTS_FOLDER}/${keyOf
 export const isWithin = (path: string, folder: string): boolean =>
   folder === '/' || `${path}/`.startsWith(`${folder}/`);
 
-export const namespaceOf = (pid: number): string => valueOr(() => readlinkSync(`/proc/${pid}/ns/mnt`), '');
+export const namespaceOf = (pid: number, kind: 'mnt' | 'user' | 'ipc' = 'mnt'): string =>
+  valueOr(() => readlinkSync(`/proc/${pid}/ns/${kind}`), '');
 
 export interface Location {
   readonly path: string;

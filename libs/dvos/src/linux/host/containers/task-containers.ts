@@ -35,7 +35,6 @@ interface Tasks {
   readonly images: ContainerImages;
   get(pid: number): Task;
   enqueue<T>(pid: number, work: () => Promise<T>): Promise<T>;
-  groupFoldersOf(task: Task): string[];
 }
 
 /** What a container has of its task, besides the site's folders. /proc comes last, so that no bind hides it. */
@@ -50,7 +49,7 @@ export class TaskContainers {
 
   /** @param isBeingSaved CRIU would miss a process or a mount that is added meanwhile. @throws DrvsError */
   async enter(
-    { pid, name, image, binds }: z.output<Service['params']>,
+    { pid, name, image, binds, hasOwnIpc }: z.output<Service['params']>,
     isBeingSaved: (task: Task) => boolean,
   ): Promise<z.output<Service['result']>> {
     const unpacked = await this.tasks.images.rootOf(image);
@@ -66,10 +65,11 @@ export class TaskContainers {
       const source = isMounted ? '' : await this.#add(task, root, unpacked);
       const libc = libcOf(unpacked);
       const { uid, gid, additionalGids = [] } = task.config.process.user;
-      const groups = this.tasks.groupFoldersOf(task).filter(existsSync);
+      const outside = ['', namespaceOf(task.initPid, 'user')];
+      const sibling = task.group.pids().find((each) => !outside.includes(namespaceOf(each, 'user'))) ?? 0;
       await execute(program, [
-        ...[String(task.initPid), [uid, gid, ...additionalGids].join(), name, source, pointOf(root), libc],
-        ...groups.flatMap((folder) => ['group', folder, '-']),
+        ...[task.initPid, sibling, [uid, gid, ...additionalGids]].map(String),
+        ...[name, source, pointOf(root), libc, hasOwnIpc ? 'own' : 'shared'],
         ...mounts.flatMap((bind) => [bind.isReadOnly ? 'ro' : 'rw', bind.source, bind.destination]),
       ]).catch((error: Error) => {
         const reason = error.message.split('drvs-enter-container: ').at(-1);
@@ -96,7 +96,7 @@ export class TaskContainers {
   /** Those that are the root of one of the task's processes. */
   usedRootsOf({ containerRoots, group }: Task): ContainerRoot[] {
     if (containerRoots.length === 0) return [];
-    const mounts = [...Map.groupBy(group.pids(), namespaceOf).values()].flatMap(
+    const mounts = [...Map.groupBy(group.pids(), (pid) => namespaceOf(pid)).values()].flatMap(
       (pids) =>
         pids
           .values()

@@ -14,7 +14,8 @@
  *     if-rank RANK COUNT        skips COUNT words in the other ranks of an MPI launcher, for a primary of release 0.5.0
  *     raw, kill-on-failure, wait SECONDS, signal NUMBER, signal-launcher NUMBER     concern the children
  *     on HOST IS_CONSOLE        the rest runs in that task of the job
- *     in-container NAME ARGUMENT…   runs the command in the container that listens on NAME (native/container.c), or asks again
+ *     supervise                 a child carries out the rest, and its descendants end with it
+ *     in-container COUNT ARGUMENT…   executes these and the last COUNT words of its own command line (native/container.c)
  *     serve, exec ARGUMENT…     do not return; exec fills an empty SLURM_TASK_PID
  */
 export type Actions = string[];
