@@ -65,6 +65,14 @@ const INTENDED: [reason: string, applies: (difference: Difference, context: Cont
       (field === 'SLURM_GPUS_ON_NODE' ? drvs === '0' : /^CUDA_|_STEP_GPUS$/.test(field) && drvs === ''),
   ],
   [
+    'A step with --gres=none gets no GPU, as Slurm’s manual says. Slurm ignores that if the step inherits CPUs or memory per GPU.',
+    ({ subject, field, drvs }, { text }) =>
+      /--(cpus|mem)-per-gpu/.test(text) &&
+      new RegExp(`--gres=none .*/task ${subject.split(' ')[0]}`).test(text) &&
+      /^CUDA_|_GPUS(_ON_NODE)?$/.test(field) &&
+      drvs === (field === 'SLURM_GPUS_ON_NODE' ? '0' : ''),
+  ],
+  [
     'The --export of sbatch does not apply again to each step, where it would drop the PATH and the modules of the script.',
     ({ field, slurm, drvs }, { text }) =>
       /(#SBATCH|sbatch.*) --export=/.test(text) &&
