@@ -261,8 +261,8 @@ os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[
     };
     const prepare =
       'ln -s /dev devices; head -c 9000 one.sif >cut.sif; cp one.sif zeroed.sif; dd if=/dev/zero of=zeroed.sif bs=1k seek=5 count=9 conv=notrunc status=none';
-    const lines = Object.keys(refusals).map((words) => `apptainer ${words} || echo refused`);
-    const outputs = (await sh('ana', [prepare, ...lines].join('\n'))).split('refused\n').slice(0, -1);
+    const lines = Object.keys(refusals).map((words) => `apptainer ${words}; echo exit $?`);
+    const outputs = (await sh('ana', [prepare, ...lines].join('\n'))).split('exit 255\n').slice(0, -1);
     expect(outputs).toEqual(Object.values(refusals).map((text) => expect.stringContaining(text)));
     expect(await sh('beto', 'ln -s ../ana/one.sif; apptainer exec one.sif true')).toContain(
       'Permission denied',

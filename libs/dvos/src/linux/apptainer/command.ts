@@ -7,7 +7,7 @@ import { setAll } from '../jobs/running/actions.js';
 import type { GuestInvocation, SlurmCommand } from '../slurm/invocation.js';
 import { EarlyOutput, OptionReader, type Options, optionsOf } from '../slurm/options.js';
 import { type ImageSource, startContainer } from './container-start.js';
-import { ENTRY_SHELL, entryScript, FATAL } from './entry-script.js';
+import { ENTRY_SHELL, entryScript } from './entry-script.js';
 import { readEnvFile } from './env-file.js';
 
 /** The release whose options and variables this follows. */
@@ -45,13 +45,11 @@ const reader = new OptionReader(
     refused: REFUSED,
     repeated: ['bind', 'env', 'env-file'],
     endsAtOperand: true,
-    exitCode: FATAL,
     product: { name: 'Apptainer', version: `apptainer version ${VERSION}` },
   },
 );
 
-const refusal = (message: string, hint?: string): JobError =>
-  new JobError(message, { hint, exitCode: FATAL });
+const refusal = (message: string, hint?: string): JobError => new JobError(message, { hint });
 
 export const apptainer: SlurmCommand = async (deps, invocation) => {
   const { name, env, cwd } = invocation;

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
 import { apptainer, runSif } from '../apptainer/command.js';
+import { FATAL } from '../apptainer/entry-script.js';
 import { JobError } from '../jobs/job-error.js';
 import { type Actions, ask } from '../jobs/running/actions.js';
 import { TASK_USER } from '../jobs/running/job-environment.js';
@@ -103,9 +104,11 @@ export class SlurmRequests {
   }
 }
 
-const errorCodeOf = ({ name, env }: GuestInvocation): number =>
-  (['sbatch', 'srun', 'salloc'].includes(name) && Number.parseInt(env.SLURM_EXIT_ERROR ?? '', 10) & 0xff) ||
-  1;
+function errorCodeOf({ name, env }: GuestInvocation): number {
+  if ([apptainer, runSif].includes(COMMANDS.get(name)!)) return FATAL;
+  if (!['sbatch', 'srun', 'salloc'].includes(name)) return 1;
+  return Number.parseInt(env.SLURM_EXIT_ERROR ?? '', 10) & 0xff || 1;
+}
 
 /** @param errorCode the exit code for an error that states none */
 function actionsFor(thrown: unknown, name: string, errorCode: number): Actions {
