@@ -1,10 +1,11 @@
 // The accounts are real ones of this machine, which the tests add and remove. test/vm/campus.lab.test.ts has their homes on NFS.
 
 import { execFileSync } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { expectApplicationMoves } from '../../support/applications.js';
 import { labTest, labTestWith } from '../../support/lab.js';
+import { busyboxSif } from '../../support/sif.js';
 import { rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { remappingTests } from './identity-changes.js';
 import {
@@ -67,6 +68,20 @@ export function siteAccountTests() {
     expect(onHost(`cd ${ANA}; stat -c '%n %U %G' made uploaded; ls`)).toBe(
       `made ${ANA} ${ANA}\nuploaded ${ANA} ${ANA}\ndraft\nmade\nof-group\nuploaded\n`,
     );
+  });
+
+  test('a container has those ids too, before and after a move', async () => {
+    writeFileSync(`${homes}/${ANA}/one.sif`, busyboxSif('one'));
+    const state = 'id -u; id -G; stat -c %u:%g of-group; cat draft of-group';
+    const expected = await sh('ana', `busybox sh -c '${state}'`);
+    const inside = `${state}; echo ready; ${gate('site-container')}; ${state}`;
+    const id = await submit('ana', '--mem=100', `apptainer exec one.sif sh -c '${inside}'`);
+    await untilOutput('ana', id, /ready/);
+    await move(await taskOf(id));
+    await open('site-container');
+    await untilJob(id, { state: 'COMPLETED' });
+    expect(expected).toContain('thesis\ntable\n');
+    expect(await outputOf('ana', id)).toBe(`${expected}ready\n${expected}`);
   });
 
   test('a colleague does not reach that home', async () => {

@@ -138,7 +138,7 @@ static void map_ids(int init, pid_t builder) {
     for (unsigned first, count; fscanf(from, "%u %*u %u", &first, &count) == 2;) fprintf(to, "%u %u %u\n", first, first, count);
     must(fclose(to) ?: write(open_of(builder, *name, O_WRONLY), map, length), "map the container's ids");
   }
-  exit(0);
+  _exit(0);
 }
 
 int main(int count, char **arguments) {
