@@ -26,6 +26,8 @@ enum { MAX_PATH_BYTES = 64 };
 enum { PUSH_CONSTANT = 0x6a, CALL = 0xe8 };
 /* The ways in which a patched process can still read the kernel's own counters. */
 enum { CODE_GAP = 1, PROC_GAP = 2, WAIT4_GAP = 4 };
+/* Both together are a PROC_GAP: the program may join a path from "/proc", and open that in a call which is not patched. */
+enum { NAMES_PROC = 8, HAS_CANCELLABLE_CALL = 16 };
 /* In place of a lead's length. */
 enum { UNPATCHABLE = -1 };
 /* A jump reaches 2 GiB. */
@@ -226,10 +228,12 @@ static unsigned patch_region(Region region, bool is_c_wrapped, bool is_trial) {
     code[bytes] = 0;
     is_busybox = is_busybox || memmem(code, bytes, "BusyBox v", strlen("BusyBox v"));
     if (is_trial && has_stat_path(code, bytes)) gaps |= PROC_GAP;
+    if (is_trial && memmem(code, bytes, "/proc", sizeof "/proc")) gaps |= NAMES_PROC;
     if (region.kind == CONSTANTS) continue;
     if (is_trial && !is_c_wrapped && has_cancellable_wait4(code, bytes)) gaps |= WAIT4_GAP;
     for (const uint8_t *call = code + seen; (call = memmem(call, code + bytes - call, "\x0f\x05", SYSCALL_BYTES)); call++) {
       int length = lead_length(call, is_c_wrapped);
+      if (!is_c_wrapped && memcmp(call - JUMP_BYTES, CANCELLABLE_LEAD, JUMP_BYTES) == 0) gaps |= HAS_CANCELLABLE_CALL;
       if (length == 0) continue;
       lead.start = start + (call - length - code);
       if (length == UNPATCHABLE || region.kind == CHANGING_CODE || (is_trial && !nearest_free_page())) gaps |= CODE_GAP;
@@ -284,6 +288,6 @@ const char *clock_patch_gap(pid_t process) {
   if (gaps & CODE_GAP) return "code";
   if (is_busybox) return NULL;
   if (gaps & WAIT4_GAP && has_children(process)) return "wait4";
-  return gaps & PROC_GAP ? "proc" : NULL;
+  return gaps & PROC_GAP || (gaps & NAMES_PROC && gaps & HAS_CANCELLABLE_CALL) ? "proc" : NULL;
 }
 #endif

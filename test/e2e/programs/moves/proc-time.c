@@ -40,6 +40,8 @@ int main(int count, char **arguments) {
   (void)count, (void)arguments;
 #if defined FROM_PARTS
   snprintf(path, sizeof path, "/proc/%d/%s", getpid(), arguments[count - 1]);
+#elif defined FROM_ROOT
+  snprintf(path, sizeof path, "%s/%d/stat", count > 1 ? arguments[1] : "/proc", getpid());
 #elif defined RELATIVE
   snprintf(path, sizeof path, "%s/self/%s", arguments[1], arguments[2]);
 #else
