@@ -19,6 +19,9 @@ enum { RESTORE_STAGE = 2 };
 /* criu-preload.c */
 HOOK __attribute__((weak)) int drvs_act_as_site_account(void);
 
+/* criu-ptrace.c */
+extern HOOK __attribute__((weak)) bool (*drvs_after_dump)(void);
+
 static bool is_dumping, has_short_transfer;
 
 static void note_short_transfer(pid_t thread) { has_short_transfer |= wait_needs_entry(thread); }
@@ -59,6 +62,7 @@ HOOK int cr_plugin_checkpoint_devices(int process) {
   is_dumping = true;
   /* Tells the agent that this plugin is loaded, and when the task stopped (checkpoint-folder.ts). */
   mark("dump.stopped");
+  if (&drvs_after_dump) drvs_after_dump = save_late_identity;
   bool is_inspected = inspect(process);
   for (size_t at = 0; at < process_count; at++) for_each_thread(processes[at].host_pid, continue_wait);
   return is_inspected ? -ENOTSUP : -EIO;

@@ -45,3 +45,12 @@ long ptrace(int request, pid_t thread, void *address, void *data) {
   if (request == GET_SIGNAL && result == 0) rename_stop(data);
   return result;
 }
+
+/* Set by the plugin, for which CRIU has no hook between saving the threads and the action script that hands the checkpoint over. */
+bool (*drvs_after_dump)(void);
+
+/* CRIU names each action in this variable before it runs the script, and fails the dump if that is impossible. */
+int setenv(const char *name, const char *value, int overwrites) {
+  if (drvs_after_dump && strcmp(name, "CRTOOLS_SCRIPT_ACTION") == 0 && strcmp(value, "post-dump") == 0 && !drvs_after_dump()) return -1;
+  return ((__typeof__(&setenv))dlsym(RTLD_NEXT, "setenv"))(name, value, overwrites);
+}

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 static off_t table_offset(int library) {
@@ -14,12 +15,20 @@ static off_t table_offset(int library) {
   return -1;
 }
 
+/* In a library of release 0.5.0, other data follows the shorter table. */
+static off_t table_bytes(int library, off_t offset) {
+  char magic[sizeof USAGE_MAGIC] = "";
+  bool is_read = pread(library, magic, sizeof magic, offset + offsetof(Table, usage_magic)) > 0;
+  return is_read && memcmp(magic, USAGE_MAGIC, sizeof magic) == 0 ? sizeof(Table) : offsetof(Table, usage_magic);
+}
+
 /* Holes are skipped, since they would take memory. */
 void copy_table(const char *from, const char *to) {
   int target = open(to, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
   if (target < 0) return;
   int source = open(from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  off_t start = table_offset(source), end = start + sizeof(Table), target_start = table_offset(target);
+  off_t start = table_offset(source), target_start = table_offset(target);
+  off_t end = start + MIN(table_bytes(source, start), table_bytes(target, target_start));
   char page[TABLE_ALIGNMENT];
   for (off_t at = start; start >= 0 && target_start >= 0 && (at = lseek(source, at, SEEK_DATA)) >= 0 && at < end; at += sizeof page) {
     ssize_t count = pread(source, page, end - at < TABLE_ALIGNMENT ? end - at : TABLE_ALIGNMENT, at);

@@ -1,11 +1,16 @@
-/* Start times, CPU time and peak memory. The image is one int64_t for the clock of times(2), and then Rows with absolute values. */
+/*
+ * Start times, CPU time and the other counters of struct rusage. The image of times is one int64_t for the clock of times(2), and then
+ * Rows with absolute values. The image of usage has USAGE_KINDS of Usage for each of those rows.
+ */
 #include "identity.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/times.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* A status file lists up to 256 groups before the fields that are read. */
@@ -121,6 +126,15 @@ static void link_children(Table *table) {
   }
 }
 
+/* A restored process began as a fork of CRIU, whose memory would count for its peak. */
+static void reset_peak(pid_t process) {
+  char path[32];
+  snprintf(path, sizeof path, "/proc/%d/clear_refs", process);
+  int fd = open(path, O_WRONLY | O_CLOEXEC);
+  dprintf(fd, "5");
+  close(fd);
+}
+
 /* The time that the restore itself has used in each process is not counted. */
 bool restore_times(Table *table, FILE *image, FILE *facts) {
   if (fread(&table->elapsed_ticks, sizeof(int64_t), 1, image) != 1 || !read_all()) return false;
@@ -132,8 +146,58 @@ bool restore_times(Table *table, FILE *image, FILE *facts) {
     row->real_start = now->row.real_start;
     row->cpu_ns -= now->row.cpu_ns;
     for (int kind = 0; kind < TICK_KINDS; kind++) row->ticks[kind] -= now->row.ticks[kind];
-    if (!now->is_thread) fprintf(facts, "#earlier ms of %d\t%ld\n", now->host_id, row->cpu_ns / 1000000);
+    if (now->is_thread) continue;
+    reset_peak(now->host_id);
+    fprintf(facts, "#earlier ms of %d\t%ld\n", now->host_id, row->cpu_ns / 1000000);
   }
   link_children(table);
+  return true;
+}
+
+/* /proc lacks most of these values, so the thread itself asks the kernel. A zombie's parent asks for it, and gets the sum of both kinds. */
+static bool read_usage(const Reading *reading, int kind, struct rusage *usage) {
+  *usage = (struct rusage){0};
+  long who = kind == REAPED ? RUSAGE_CHILDREN : reading->is_thread ? RUSAGE_THREAD : RUSAGE_SELF, result = 0;
+  if (kind == OWN || !reading->is_thread) result = remote_call_with(reading->host_id, SYS_getrusage, (long[6]){who, DATA_ADDRESS}, usage, sizeof *usage, usage);
+  if (result == -ESRCH && who == RUSAGE_SELF) {
+    const long arguments[6] = {P_PID, row_id(&reading->row), 0, WEXITED | WNOHANG | WNOWAIT | __WALL, DATA_ADDRESS};
+    result = remote_call_with(host_pid_of(reading->row.parent), SYS_waitid, arguments, usage, sizeof *usage, usage);
+  }
+  return result != -EFAULT;
+}
+
+static bool has_usages(const Table *table) { return memcmp(table->usage_magic, USAGE_MAGIC, sizeof USAGE_MAGIC) == 0; }
+
+/* It uses the readings of `save_times`. */
+bool save_usage(Table *table, FILE *image, FILE *facts) {
+  (void)facts;
+  for (const Reading *now = readings; has_usages(table) && reading_count <= MAX_ROWS && now < readings + reading_count; now++) {
+    const Row *row = find_row(table, row_id(&now->row), now->is_thread);
+    for (int kind = 0; kind < USAGE_KINDS; kind++) {
+      struct rusage usage;
+      if (!read_usage(now, kind, &usage)) return false;
+      if (row && row->real_start == now->row.real_start) add_earlier_usage(table, row, kind, is_gone, &usage);
+      Usage saved = {.peak_kib = usage.ru_maxrss};
+      for (int counter = 0; counter < COUNTERS; counter++) saved.counts[counter] = *counter_in(&usage, counter);
+      fwrite(&saved, sizeof saved, 1, image);
+    }
+  }
+  return true;
+}
+
+/* It follows `restore_times`. The page faults and reads of the restore itself are not counted. */
+bool restore_usage(Table *table, FILE *image, FILE *facts) {
+  (void)facts;
+  if (!has_usages(table)) return true;
+  if (fread(table->usages, sizeof *table->usages, table->row_count, image) != table->row_count) return false;
+  for (const Reading *now = readings; now < readings + reading_count; now++) {
+    const Row *row = find_row(table, row_id(&now->row), now->is_thread);
+    for (int kind = 0; row && kind < USAGE_KINDS; kind++) {
+      struct rusage usage;
+      if (!read_usage(now, kind, &usage)) return false;
+      for (int counter = 0; counter < COUNTERS; counter++) table->usages[row - table->rows][kind].counts[counter] -= *counter_in(&usage, counter);
+    }
+  }
+  table->usage_generation = table->generation + 1;
   return true;
 }

@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <sys/sysmacros.h>
 
+#define USAGE_IMAGE "images/identity-usage.img"
+
 static const struct {
   const char *image;
   IdentityPart *save, *restore;
@@ -12,6 +14,7 @@ static const struct {
     {"images/identity-change-times.img", save_change_times, restore_change_times, true},
     {"images/identity-devices.img", save_devices, restore_devices, true},
     {"images/identity-times.img", save_times, restore_times, true},
+    {USAGE_IMAGE, NULL, restore_usage, true},
     {"images/identity-libraries.img", save_libraries, restore_libraries, false},
 };
 
@@ -24,7 +27,7 @@ static void run_parts(void) {
   bool has_used_table = false;
   is_done = true;
   for (size_t at = 0; is_done && at < sizeof PARTS / sizeof *PARTS; at++) {
-    if (PARTS[at].needs_table && !table) continue;
+    if ((PARTS[at].needs_table && !table) || (!is_restoring && !PARTS[at].save)) continue;
     FILE *image = fopen(in_checkpoint(PARTS[at].image), is_restoring ? "re" : "we");
     if (!image && is_restoring && errno == ENOENT) continue;
     is_done = image && (is_restoring ? PARTS[at].restore : PARTS[at].save)(table, image, facts) && !ferror(image) && fclose(image) == 0;
@@ -43,6 +46,15 @@ static bool run_on_task_clock(FILE *into, bool restores) {
 
 bool save_identity(FILE *into) { return run_on_task_clock(into, false); }
 bool restore_identity(FILE *into) { return run_on_task_clock(into, true); }
+
+bool save_late_identity(void) {
+  Table *table = map_table(processes[0].host_pid, IDENTITY_LIBRARY);
+  if (!table) return true;
+  FILE *image = fopen(in_checkpoint(USAGE_IMAGE), "we");
+  bool is_saved = image && save_usage(table, image, NULL) && !ferror(image) && fclose(image) == 0;
+  unmap_table(table);
+  return is_saved;
+}
 
 bool identify_file(pid_t process, const char *link, struct stat *status) {
   char path[2 * PATH_MAX];

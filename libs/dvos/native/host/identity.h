@@ -24,6 +24,8 @@ void copy_table(const char *from, const char *to);
 /* Both inform the agent through `facts`. */
 bool save_identity(FILE *facts);
 bool restore_identity(FILE *facts);
+/* The rest of `save_identity`. It makes the threads call the kernel, so CRIU must have saved their state already. */
+bool save_late_identity(void);
 /* The device and inode of /proc/PROCESS/LINK. A file server is not asked. */
 bool identify_file(pid_t process, const char *link, struct stat *status);
 int64_t now_ns(clockid_t clock);
@@ -32,6 +34,6 @@ typedef bool IdentityPart(Table *table, FILE *image, FILE *facts);
 /* identity-files.c */
 IdentityPart save_devices, restore_devices, save_change_times, restore_change_times;
 /* identity-times.c */
-IdentityPart save_times, restore_times;
+IdentityPart save_times, restore_times, save_usage, restore_usage;
 /* identity-libraries.c, which needs no table */
 IdentityPart save_libraries, restore_libraries;

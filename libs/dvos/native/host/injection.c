@@ -66,7 +66,7 @@ static uint64_t map_library(pid_t thread, const char *name, uint64_t address, si
   long fd = remote_call(thread, SYS_openat, AT_FDCWD, DATA_ADDRESS, O_RDONLY | O_CLOEXEC, name, strlen(name) + 1);
   if (fd < 0) return 0;
   const long arguments[] = {address, bytes, PROT_READ | PROT_EXEC, MAP_PRIVATE | (address ? FIXED_IF_FREE : 0), fd, offset};
-  long mapped = remote_call_with(thread, SYS_mmap, arguments, NULL, 0);
+  long mapped = remote_call_with(thread, SYS_mmap, arguments, NULL, 0, NULL);
   remote_call(thread, SYS_close, fd, 0, 0, NULL, 0);
   return mapped < 0 ? 0 : mapped;
 }

@@ -15,7 +15,7 @@ typedef struct user_regs_struct Registers;
 
 /* Older headers lack these. */
 enum { GET_SIGNAL_MASK = 0x420a, SET_SIGNAL_MASK = 0x420b };
-enum { MAX_DATA_BYTES = 64, MAX_VDSO_PAGES = 8, PAGE_BYTES = 4096 };
+enum { MAX_DATA_BYTES = 256, MAX_VDSO_PAGES = 8, PAGE_BYTES = 4096 };
 
 #ifdef __x86_64__
 static const uint8_t INSTRUCTION[] = {0x0f, 0x05};
@@ -72,22 +72,23 @@ static bool run_call(pid_t process) {
 }
 
 long remote_call(pid_t process, long number, long first, long second, long third, const void *data, size_t bytes) {
-  return remote_call_with(process, number, (long[6]){first, second, third}, data, bytes);
+  return remote_call_with(process, number, (long[6]){first, second, third}, data, bytes, NULL);
 }
 
-long remote_call_with(pid_t process, long number, const long arguments[6], const void *data, size_t bytes) {
+long remote_call_with(pid_t process, long number, const long arguments[6], const void *data, size_t bytes, void *changed) {
   Registers saved, registers;
   uint8_t covered[MAX_DATA_BYTES];
   uint64_t instruction = find_instruction(process), mask, all = ~0ULL;
   if (!instruction || bytes > sizeof covered || !access_registers(PTRACE_GETREGSET, process, &saved)) return -ESRCH;
   uint64_t stack = stack_of(&saved);
+  if (!access_memory(process_vm_readv, process, stack, covered, bytes) || !access_memory(process_vm_writev, process, stack, covered, bytes)) return -ESRCH;
   registers = saved;
   long values[6];
   for (int at = 0; at < 6; at++) values[at] = arguments[at] == DATA_ADDRESS ? (long)stack : arguments[at];
   set_call(&registers, instruction, number, values);
   bool has_run = ptrace((int)GET_SIGNAL_MASK, process, sizeof mask, &mask) == 0 && ptrace((int)SET_SIGNAL_MASK, process, sizeof all, &all) == 0 &&
-                 access_memory(process_vm_readv, process, stack, covered, bytes) && access_memory(process_vm_writev, process, stack, data, bytes) &&
-                 access_registers(PTRACE_SETREGSET, process, &registers) && run_call(process) && access_registers(PTRACE_GETREGSET, process, &registers);
+                 access_memory(process_vm_writev, process, stack, data, bytes) && access_registers(PTRACE_SETREGSET, process, &registers) && run_call(process) &&
+                 access_registers(PTRACE_GETREGSET, process, &registers) && (!changed || access_memory(process_vm_readv, process, stack, changed, bytes));
   bool is_reset = has_run && access_memory(process_vm_writev, process, stack, covered, bytes) && access_registers(PTRACE_SETREGSET, process, &saved) &&
                   ptrace((int)SET_SIGNAL_MASK, process, sizeof mask, &mask) == 0;
   return is_reset ? result_of(&registers) : -EFAULT;

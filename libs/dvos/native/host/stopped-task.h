@@ -62,7 +62,8 @@ bool load_terminals(FILE *image);
 #define DATA_ADDRESS LONG_MIN
 /* Makes a stopped thread call the kernel. Returns the call's result, or a negative error number. */
 long remote_call(pid_t process, long number, long first, long second, long third, const void *data, size_t bytes);
-long remote_call_with(pid_t process, long number, const long arguments[6], const void *data, size_t bytes);
+/* `changed` gets the data as the call has left it, unless it is NULL. After -ESRCH the thread is untouched. */
+long remote_call_with(pid_t process, long number, const long arguments[6], const void *data, size_t bytes, void *changed);
 
 /* restore-hold.c */
 

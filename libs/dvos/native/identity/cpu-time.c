@@ -1,8 +1,9 @@
-/* CPU time and peak memory. */
+/* CPU time, peak memory and the other counters of struct rusage. */
 #include "library.h"
 
 #include <sys/resource.h>
 #include <sys/times.h>
+#include <sys/wait.h>
 #include <time.h>
 
 /* A negative clock id holds the complement of a pid, a flag for threads, and a kind (include/linux/posix-timers_types.h). */
@@ -66,6 +67,7 @@ static void correct_usage(struct rusage *usage, const Row *row, int kind) {
   add_us(&usage->ru_utime, added_ticks(&table, row, kind, is_gone) * TICK_US);
   add_us(&usage->ru_stime, added_ticks(&table, row, kind + SYSTEM, is_gone) * TICK_US);
   if (kind == USER && usage->ru_maxrss < row->peak_kib) usage->ru_maxrss = row->peak_kib;
+  add_earlier_usage(&table, row, kind == USER ? OWN : REAPED, is_gone, usage);
 }
 
 static void correct_own_usage(int who, struct rusage *usage, RowFinder *find) {
@@ -89,16 +91,51 @@ VERSIONED_WRAPPER(clock_t, times, struct tms *times) {
   return CORRECTED(NEXT(times)(times), (correct_times(times, current_row), result += table.elapsed_ticks));
 }
 
-static pid_t with_corrected_usage(pid_t child, struct rusage *usage) {
-  const Row *row = child > 0 && usage && generation() ? find_row(&table, child, false) : NULL;
-  if (!row || row->parent != KERNEL(getpid, 0)) return child;
+/* The start of a siginfo_t, which is all that waitid writes. The entries of entries.h have little stack. */
+typedef struct {
+  int signal, error, code, padding, pid, uid, status;
+} ChildEvent;
+
+static const Row *child_row(pid_t child) {
+  const Row *row = child > 0 ? find_row(&table, child, false) : NULL;
+  return row && row->parent == KERNEL(getpid, 0) ? row : NULL;
+}
+
+/*
+ * Makes the call wait4 or waitid, and corrects the usage that it reports. A reaped child cannot be told from an earlier one with its
+ * pid, so a first wait leaves the child in place for that check.
+ */
+static inline __attribute__((always_inline)) long wait_with_usage(int number, const long arguments[6], __typeof__(call_kernel) *call) {
+  bool is_wait4 = number == SYS_wait4;
+  struct rusage *usage = (struct rusage *)arguments[is_wait4 ? 3 : 4];
+  uint32_t before = generation();
+  const Row *own = usage && before ? find_row(&table, own_id(false), false) : NULL, *row;
+  ChildEvent event = {0};
+  if (own && own->first_child != NO_ROW) {
+    int wanted = arguments[0], type = !is_wait4 ? wanted : wanted > 0 ? P_PID : wanted == -1 ? P_ALL : P_PGID;
+    long id = is_wait4 ? __builtin_labs(wanted) : arguments[1], options = is_wait4 ? arguments[2] | WEXITED : arguments[3];
+    long outcome = call(SYS_waitid, (long[6]){type, id, (long)&event, options | WNOWAIT});
+    if (outcome < 0 || (is_wait4 && !event.pid)) return outcome;
+    before = generation();
+  }
+  bool is_later_child = (row = child_row(event.pid)) && is_reused(row);
+  long result = call(number, arguments);
+  if (result < 0 || !usage) return result;
+  pid_t child = is_wait4 ? result : arguments[2] ? ((ChildEvent *)arguments[2])->pid : event.pid;
+  if (!(row = child_row(child)) || (is_later_child && child == event.pid && before == generation())) return result;
   correct_usage(usage, row, USER);
   correct_usage(usage, row, CHILDREN_USER);
-  return child;
+  return result;
+}
+
+/* The C library's functions let another thread cancel the wait. */
+static long wait_in_c_library(long number, const long arguments[6]) {
+  typedef int Wait(long, long, long, long);
+  return (number == SYS_wait4 ? NEXT_AS(Wait *, wait4) : NEXT_AS(Wait *, waitid))(arguments[0], arguments[1], arguments[2], arguments[3]);
 }
 
 WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usage) {
-  return with_corrected_usage(NEXT(wait4)(wanted, status, options, usage), usage);
+  return wait_with_usage(SYS_wait4, (long[6]){wanted, (long)status, options, (long)usage}, wait_in_c_library);
 }
 
 WRAPPER(pid_t, wait3, int *status, int options, struct rusage *usage) { return wrap_wait4(-1, status, options, usage); }
@@ -122,6 +159,6 @@ long call_with_earlier_time(int number, const long arguments[6]) {
 #ifdef __x86_64__
   if (number == SYS_mmap) return map_patched(arguments);
 #endif
-  if (number == SYS_wait4) return with_corrected_usage(call_kernel(number, arguments), (struct rusage *)arguments[3]);
+  if (number == SYS_wait4 || number == SYS_waitid) return wait_with_usage(number, arguments, call_kernel);
   return CORRECTED(call_kernel(number, arguments), result = corrected_result(number, arguments, result));
 }

@@ -22,7 +22,7 @@ __asm__(".pushsection .text; .globl _start; .hidden _start\n"
         "_start: .asciz \"" ENTRIES_MAGIC "\"\n"
         ".org _start + " TEXT(CLOCK_ENTRY) "; jmp 1f\n"
         ".org _start + " TEXT(TRANSFER_ENTRY) "; jmp 2f\n"
-        "1:\n" IF_CALL(clock_gettime, 3) IF_CALL(getrusage, 3) IF_CALL(times, 3) IF_CALL(wait4, 3)
+        "1:\n" IF_CALL(clock_gettime, 3) IF_CALL(getrusage, 3) IF_CALL(times, 3) IF_CALL(wait4, 3) IF_CALL(waitid, 3)
         IF_CALL(open, 5) IF_CALL(openat, 5) IF_CALL(lseek, 5) IF_CALL(pread64, 5)
         "test $" TEXT(PROT_EXEC) ", %dl; jz 4f\n" IF_CALL(mmap, 3)
         /* Any other call is made by the program's own instruction. */

@@ -1,5 +1,5 @@
 /*
- * Start times and CPU time in /proc/PID/stat and schedstat. A descriptor of such a file is replaced by a memfd with the corrected text, which is
+ * Start times, page faults and CPU time in /proc/PID/stat and schedstat. A descriptor of such a file is replaced by a memfd with the corrected text, which is
  * renewed whenever the program reads it from its beginning. The memfd's name holds the path.
  */
 #include "library.h"
@@ -72,31 +72,47 @@ bool is_reused(const Row *row) {
   return field > STAT_START && start != row->real_start;
 }
 
-static char *append_corrected(char *end, const char *text, const Row *row) {
+/* The page faults and the ticks are adjacent fields. The last corrected one is the start time. */
+enum { FAULT_FIELDS = STAT_TICKS - STAT_FAULTS, CORRECTED_FIELDS = FAULT_FIELDS + TICK_KINDS + 1 };
+
+static char *append_corrected(char *end, const char *text, const int64_t shown[CORRECTED_FIELDS]) {
   const char *rest = text;
-  for (int kind = 0; row && kind <= TICK_KINDS; kind++) {
-    bool is_start = kind == TICK_KINDS;
-    const char *field = stat_field(text, is_start ? STAT_START : STAT_TICKS + kind);
+  for (int at = 0; at < CORRECTED_FIELDS; at++) {
+    const char *field = stat_field(text, at == CORRECTED_FIELDS - 1 ? STAT_START : STAT_FAULTS + at);
     while (rest < field) *end++ = *rest++;
-    int64_t value = is_start ? row->start : number_at(field) + added_ticks(&table, row, kind, is_gone);
-    end = append_number(end, value < 0 ? 0 : value);
+    end = append_number(end, shown[at] < 0 ? 0 : shown[at]);
     rest = after_digits(field);
   }
   return append(end, rest);
 }
 
-/* The first number of schedstat is a thread's CPU time in nanoseconds. */
-static char *append_corrected_schedule(char *end, const char *text, const Row *row) {
-  return row && *text ? append(append_number(end, number_at(text) + row->cpu_ns), after_digits(text)) : append(end, text);
-}
-
 typedef struct {
   char own[MAX_PATH_BYTES], link[MAX_PATH_BYTES];
-  char text[MAX_STAT_BYTES], corrected[MAX_STAT_BYTES + (TICK_KINDS + 1) * MAX_NUMBER_BYTES];
+  char text[MAX_STAT_BYTES], corrected[MAX_STAT_BYTES + CORRECTED_FIELDS * MAX_NUMBER_BYTES];
+  struct rusage usage;
+  int64_t shown[CORRECTED_FIELDS];
   const char *path;
   int id;
   bool is_copy, is_thread, is_schedule;
 } StatFile;
+
+/* Fills `corrected`, and returns its end. The first number of schedstat is a thread's CPU time in nanoseconds. */
+static char *correct_text(StatFile *file, const Row *row) {
+  if (!row) return append(file->corrected, file->text);
+  if (file->is_schedule) return append(append_number(file->corrected, number_at(file->text) + row->cpu_ns), after_digits(file->text));
+  int64_t *shown = file->shown;
+  for (int at = 0; at < CORRECTED_FIELDS - 1; at++) shown[at] = number_at(stat_field(file->text, STAT_FAULTS + at));
+  for (int kind = 0; kind < USAGE_KINDS; kind++) {
+    /* A compiler may turn an initializer into a call of memset. */
+    for (int counter = 0; counter < COUNTERS; counter++) *counter_in(&file->usage, counter) = 0;
+    file->usage.ru_maxrss = 0, file->usage.ru_minflt = shown[kind], file->usage.ru_majflt = shown[USAGE_KINDS + kind];
+    add_earlier_usage(&table, row, kind, is_gone, &file->usage);
+    shown[kind] = file->usage.ru_minflt, shown[USAGE_KINDS + kind] = file->usage.ru_majflt;
+  }
+  for (int kind = 0; kind < TICK_KINDS; kind++) shown[FAULT_FIELDS + kind] += added_ticks(&table, row, kind, is_gone);
+  shown[CORRECTED_FIELDS - 1] = row->start;
+  return append_corrected(file->corrected, file->text, shown);
+}
 
 /* Whether the descriptor is /proc/PID/stat, /proc/PID/task/TID/stat, the schedstat beside one, or a copy of these. */
 static bool identify(int fd, StatFile *file) {
@@ -135,7 +151,7 @@ static Renewal renew_with(int fd, StatFile *file) {
     length = read_stat(file->path, file->text);
     row = length > 0 ? find_row(&table, file->id, file->is_thread) : NULL;
     if (row && (file->is_schedule ? is_reused(row) : !describes(file->text, row))) row = NULL;
-    end = (file->is_schedule ? append_corrected_schedule : append_corrected)(file->corrected, file->text, row);
+    end = correct_text(file, row);
   } while (before != generation());
   bool has_ended = length == -ENOENT || length == -ESRCH;
   if (row || (file->is_copy && (length > 0 || has_ended))) replace(fd, file->path, file->corrected, end - file->corrected);
@@ -230,7 +246,7 @@ WRAPPER(ssize_t, read, int fd, void *buffer, size_t bytes) {
 }
 
 static ssize_t read_at(int fd, void *buffer, size_t bytes, off_t offset, ssize_t (*next)(int, void *, size_t, off_t)) {
-  if (offset != 0 || !is_tracked(fd)) return next(fd, buffer, bytes, offset);
+  if (offset != 0 || !is_tracked(fd)) return FINISHED(next(fd, buffer, bytes, offset), SYS_pread64, fd, (long)buffer, bytes);
   ssize_t count = next(fd, buffer, bytes, 0);
   return count >= 0 && generation() ? read_again(fd, buffer, bytes, count) : count;
 }

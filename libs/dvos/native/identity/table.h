@@ -4,11 +4,13 @@
  * The table is read-only data of the library's own file, of which each task has a copy in its /dev. CRIU's plugin writes it there
  * while the task is stopped (host/identity.c), and all processes see the change through the page cache. Checkpoints contain the
  * file, so this layout is a stored format: a change needs another magic, and a plugin that still writes this one.
+ * The table of release 0.5.0 ends before `usage_magic`.
  */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/resource.h>
 
 #define IDENTITY_FOLDER "/dev/.drvs"
 #define IDENTITY_LIBRARY IDENTITY_FOLDER "/identity.so"
@@ -22,6 +24,7 @@
 #define TRACER_FINISHES_TRANSFERS
 #endif
 #define TABLE_MAGIC "DRVS identity 1"
+#define USAGE_MAGIC "DRVS usage 1"
 
 enum { TABLE_ALIGNMENT = 4096, MAX_DEVICES = 256, MAX_ROWS = 16384, MAX_CHANGE_TIMES = 65536, PRIVATE_FOLDERS = 2, SIGNALLED_SLOTS = 256 };
 /* USER_HZ is 100 on x86-64 and arm64. */
@@ -29,7 +32,7 @@ enum { SECOND_NS = 1000000000, TICK_NS = 10000000 };
 /* In the order of /proc/PID/stat and of struct tms. */
 enum { USER, SYSTEM, CHILDREN_USER, CHILDREN_SYSTEM, TICK_KINDS };
 /* Fields of /proc/PID/stat, numbered as in proc(5). */
-enum { STAT_PARENT = 4, STAT_CHILDREN_FAULTS = 11, STAT_TICKS = 14, STAT_START = 22, MAX_STAT_BYTES = 1280 };
+enum { STAT_PARENT = 4, STAT_FAULTS = 10, STAT_CHILDREN_FAULTS = 11, STAT_TICKS = 14, STAT_START = 22, MAX_STAT_BYTES = 1280 };
 enum { NO_ROW = -1 };
 
 /* A process or a thread that has existed since before the latest restore. */
@@ -43,6 +46,22 @@ typedef struct {
   int64_t cpu_ns, ticks[TICK_KINDS];
   int64_t peak_kib;
 } Row;
+
+/* The counters of struct rusage that Linux maintains, other than CPU time. The first two are the minor and major page faults. */
+enum { COUNTERS = 6 };
+static inline long *counter_in(struct rusage *usage, int counter) {
+#define AT(name) offsetof(struct rusage, name)
+  static const uint8_t OFFSETS[COUNTERS] = {AT(ru_minflt), AT(ru_majflt), AT(ru_inblock), AT(ru_oublock), AT(ru_nvcsw), AT(ru_nivcsw)};
+#undef AT
+  return (long *)((char *)usage + OFFSETS[counter]);
+}
+
+typedef struct {
+  int64_t counts[COUNTERS], peak_kib;
+} Usage;
+
+/* A row's own usage, and that of the children which it has reaped. */
+enum { OWN, REAPED, USAGE_KINDS };
 
 typedef struct {
   uint64_t real, shown;
@@ -73,6 +92,11 @@ typedef struct {
   /* Both are sorted by key. */
   Row rows[MAX_ROWS];
   ChangeTime change_times[MAX_CHANGE_TIMES];
+  char usage_magic[16];
+  /* `usages` is valid only while this equals `generation`, since a node of release 0.5.0 does not write it. */
+  uint32_t usage_generation;
+  /* Added to the kernel's values, at the indexes of `rows`. */
+  Usage usages[MAX_ROWS][USAGE_KINDS];
 } Table;
 
 static inline int32_t row_key(int id, bool is_thread) { return 2 * id + is_thread; }
@@ -111,23 +135,45 @@ static inline const ChangeTime *find_change_time(const Table *table, uint64_t re
   return NULL;
 }
 
+typedef bool RowTest(const Row *row);
+
 /*
- * What the kernel's counter of this kind lacks. When a child is reaped, the kernel credits its parent only with the time since the
- * restore, so the earlier time of each child that is gone is added too. It walks the tree without recursion, for the sake of entries.h.
+ * When a child is reaped, the kernel credits its parent only with the use since the restore. So the earlier use of each child that is
+ * gone is added too, and that of its own such children. Returns the one after `last`, which is `top` at first; NULL at the end.
+ * It walks the tree without recursion, for the sake of entries.h.
  */
-static inline int64_t added_ticks(const Table *table, const Row *row, int kind, bool (*is_gone)(const Row *row)) {
+static inline const Row *next_gone(const Table *table, const Row *top, const Row *last, RowTest *is_gone) {
+  for (int at = last->first_child;; at = NO_ROW) {
+    for (; at == NO_ROW && last && last != top; last = find_row(table, last->parent, false)) at = last->next_sibling;
+    if (at == NO_ROW) return NULL;
+    if (is_gone(last = table->rows + at)) return last;
+  }
+}
+
+/* What the kernel's counter of this kind lacks. */
+static inline int64_t added_ticks(const Table *table, const Row *row, int kind, RowTest *is_gone) {
   int64_t ticks = row->ticks[kind];
-  if (kind < CHILDREN_USER) return ticks;
-  for (int at = row->first_child; at != NO_ROW;) {
-    const Row *child = table->rows + at;
-    at = NO_ROW;
-    if (is_gone(child)) {
-      ticks += child->ticks[kind - CHILDREN_USER] + child->ticks[kind];
-      at = child->first_child;
-    }
-    for (; at == NO_ROW && child && child != row; child = find_row(table, child->parent, false)) at = child->next_sibling;
+  for (const Row *child = row; kind >= CHILDREN_USER && (child = next_gone(table, row, child, is_gone));) {
+    ticks += child->ticks[kind - CHILDREN_USER] + child->ticks[kind];
   }
   return ticks;
+}
+
+static inline void add_usage(struct rusage *sum, const Usage *more) {
+  for (int counter = 0; counter < COUNTERS; counter++) *counter_in(sum, counter) += more->counts[counter];
+  if (sum->ru_maxrss < more->peak_kib) sum->ru_maxrss = more->peak_kib;
+}
+
+/* Adds what the kernel's counters and peak memory lack. `kind` is OWN or REAPED. Inlining would enlarge the stack frames of entries.h. */
+__attribute__((noinline, unused)) static void add_earlier_usage(const Table *table, const Row *row, int kind, RowTest *is_gone, struct rusage *sum) {
+  if (table->usage_generation != table->generation) return;
+  add_usage(sum, &table->usages[row - table->rows][kind]);
+  for (const Row *child = row; kind == REAPED && (child = next_gone(table, row, child, is_gone));) {
+    for (int each = 0; each < USAGE_KINDS; each++) add_usage(sum, &table->usages[child - table->rows][each]);
+  }
+  for (int counter = 0; counter < COUNTERS; counter++) {
+    if (*counter_in(sum, counter) < 0) *counter_in(sum, counter) = 0;
+  }
 }
 
 /* The start of a field after the name, which may itself contain spaces and parentheses. The text's end if there is no such field. */

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -32,7 +33,23 @@ func userTicks() int {
 	return must(strconv.Atoi(strings.Fields(string(stat))[13]))
 }
 
+// Works, and then waits for the end of its input.
+func runChild() {
+	for userTicks() < 20 {
+	}
+	os.Stdout.Close()
+	must(io.ReadAll(os.Stdin))
+}
+
 func main() {
+	if len(os.Args) > 1 {
+		runChild()
+		return
+	}
+	child := exec.Command(os.Args[0], "child")
+	input, output := must(child.StdinPipe()), must(child.StdoutPipe())
+	must(0, child.Start())
+	must(io.ReadAll(output))
 	listener := must(net.Listen("tcp", "localhost:0"))
 	ends := make([]int, 2)
 	must(0, syscall.Pipe(ends))
@@ -53,6 +70,11 @@ func main() {
 	}
 	if ticks := userTicks(); ticks < 20 {
 		panic(ticks)
+	}
+	input.Close()
+	must(0, child.Wait())
+	if used := child.ProcessState.UserTime(); used < 190*time.Millisecond {
+		panic(used)
 	}
 	must(net.Dial("tcp", listener.Addr().String()))
 	must(listener.Accept())

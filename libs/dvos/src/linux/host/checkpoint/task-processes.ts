@@ -18,7 +18,7 @@ const LOADED_LIBRARY = new RegExp(` rw-p .* ${IDENTITY_FOLDER}/identity(-\\w+)?\
 const ENTRIES_MAGIC = 'DRVS entries 1';
 const MAX_CODE_BYTES = 65_536;
 /** The library's first segment, with its table, and some pages of stubs. */
-const INJECTED_BYTES = 4 * 1_048_576;
+const INJECTED_BYTES = 6 * 1_048_576;
 
 export interface TaskProcess {
   /** On the host. */
