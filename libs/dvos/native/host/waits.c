@@ -190,19 +190,16 @@ static bool may_read_more(pid_t thread, const Registers *r) {
   return (long)r->rax < minimum;
 }
 
-/* Whether preadv2 or pwritev2 acts as readv or writev does. */
-static bool is_plain_vector_call(const Registers *r) { return (long)r->r10 == -1 && !(r->r9 & RWF_NOWAIT); }
-
 /* Whether the call, which is about to return, might have transferred more without the stop. A copy into a pipe never waits for more room. */
 static bool may_be_cut_short(pid_t thread, int call, const Registers *r) {
   if ((long)r->rax <= 0) return false;
   switch (call) {
     case SYS_write: case SYS_sendto: return r->rax < r->rdx;
     case SYS_writev: case SYS_sendmsg: case SYS_sendmmsg: case SYS_recvmmsg: return true;
-    case SYS_pwritev2: return is_plain_vector_call(r);
-    case SYS_read: return r->rax < r->rdx && may_read_more(thread, r);
-    case SYS_readv: return may_read_more(thread, r);
-    case SYS_preadv2: return is_plain_vector_call(r) && may_read_more(thread, r);
+    case SYS_pwritev2: return (long)r->r10 == -1 && !(r->r9 & RWF_NOWAIT);
+    case SYS_read: case SYS_pread64: return r->rax < r->rdx && may_read_more(thread, r);
+    case SYS_readv: case SYS_preadv: return may_read_more(thread, r);
+    case SYS_preadv2: return !(r->r9 & RWF_NOWAIT) && may_read_more(thread, r);
     case SYS_recvfrom: return r->rax < r->rdx && (r->r10 & MSG_WAITALL || may_read_more(thread, r));
     case SYS_recvmsg: return r->rdx & MSG_WAITALL || may_read_more(thread, r);
     case SYS_getrandom: case SYS_io_getevents: case SYS_io_pgetevents: return r->rax < r->rsi;
@@ -285,7 +282,7 @@ static struct rlimit raise_limit(pid_t thread, int resource, rlim_t more) {
 
 /* The transfer is short already, so the library is mapped even if the process has no free descriptor or address space. */
 static uint64_t transfer_entry(const AddressSpace *space) {
-  enum { SPARE_DESCRIPTORS = 64, LIBRARY_BYTES = 4 << 20 };
+  enum { SPARE_DESCRIPTORS = 64, LIBRARY_BYTES = 6 << 20 };
   struct rlimit files = raise_limit(space->thread, RLIMIT_NOFILE, SPARE_DESCRIPTORS), addresses = raise_limit(space->thread, RLIMIT_AS, LIBRARY_BYTES);
   uint64_t entry = library_entry(space, ADDED_CODE, TRANSFER_ENTRY) ?: library_entry(space, LIBRARY_CODE, TRANSFER_ENTRY);
   prlimit(space->thread, RLIMIT_NOFILE, &files, NULL);
@@ -300,7 +297,8 @@ void wait_finish_transfer(pid_t thread) {
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || !has_transfer_tag(&r)) return;
   r.r11 &= CALL_MASK;
   AddressSpace space = read_address_space(thread);
-  bool is_finishing = runs_in(find_region(&space, LIBRARY_CODE), &r) || runs_in(find_region(&space, ADDED_CODE), &r);
+  /* The library makes a patched pread for the program, and never to finish a transfer. */
+  bool is_finishing = r.r11 != SYS_pread64 && (runs_in(find_region(&space, LIBRARY_CODE), &r) || runs_in(find_region(&space, ADDED_CODE), &r));
   uint64_t entry = is_finishing ? 0 : transfer_entry(&space);
   free(space.regions);
   if (entry && !has_handler_to_run(thread)) r.rip = entry, r.orig_rax = -1;

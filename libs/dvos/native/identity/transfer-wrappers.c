@@ -19,8 +19,9 @@ static bool may_read_more(int fd) {
 }
 
 long finish_if_short(long done, const long arguments[6], long number) {
-  if ((number == SYS_read || number == SYS_readv || number == SYS_preadv2) && !may_read_more(arguments[0])) return done;
-  if ((number == SYS_preadv2 || number == SYS_pwritev2) && (arguments[3] != -1 || arguments[5] & RWF_NOWAIT)) return done;
+  bool is_read = number == SYS_read || number == SYS_readv || number == SYS_pread64 || number == SYS_preadv || number == SYS_preadv2;
+  if ((is_read && !may_read_more(arguments[0])) || (number == SYS_pwritev2 && arguments[3] != -1)) return done;
+  if ((number == SYS_preadv2 || number == SYS_pwritev2) && arguments[5] & RWF_NOWAIT) return done;
   /* A copy into a pipe never waits for more room. */
   if ((number == SYS_sendfile || number == SYS_splice) && KERNEL(fcntl, arguments[number == SYS_splice ? 2 : 0], F_GETPIPE_SZ) > 0) return done;
   /* An interrupted recvmmsg leaves that error in its socket. */
@@ -45,6 +46,8 @@ long finish_if_short(long done, const long arguments[6], long number) {
 TRANSFER(WRAPPER, long, write, write, a, b, c)
 TRANSFER(WRAPPER, long, writev, writev, a, b, (int)c)
 TRANSFER(WRAPPER, long, readv, readv, a, b, (int)c)
+TRANSFER(WRAPPER, long, preadv, preadv, a, b, (int)c, d)
+TRANSFER(WRAPPER, long, preadv64, preadv, a, b, (int)c, d)
 TRANSFER(WRAPPER, long, pwritev2, pwritev2, a, b, (int)c, d, 0, (int)e)
 TRANSFER(WRAPPER, long, pwritev64v2, pwritev2, a, b, (int)c, d, 0, (int)e)
 TRANSFER(WRAPPER, long, preadv2, preadv2, a, b, (int)c, d, 0, (int)e)
@@ -62,4 +65,7 @@ TRANSFER(WRAPPER, long, sendfile64, sendfile, a, b, c, d)
 TRANSFER(VERSIONED_WRAPPER, long, splice, splice, a, b, c, d, e, f)
 TRANSFER(WRAPPER, long, copy_file_range, copy_file_range, a, b, c, d, e, f)
 TRANSFER(WRAPPER, long, getrandom, getrandom, a, b, c)
+/* A program that is built with _FORTIFY_SOURCE calls these, which bypass the wrappers above. */
+TRANSFER(WRAPPER, long, __read_chk, read, a, b, c)
+TRANSFER(WRAPPER, long, __recv_chk, recvfrom, a, b, c, e)
 #endif

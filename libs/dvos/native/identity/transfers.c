@@ -278,8 +278,12 @@ long finish_transfer(long done, const long arguments[6], long number) {
     case SYS_sendto: case SYS_recvfrom:
       transfer.flags = arguments[3];
       break;
-    case SYS_readv: case SYS_preadv2: case SYS_writev: case SYS_pwritev2:
-      transfer.number = number == SYS_readv || number == SYS_preadv2 ? SYS_read : SYS_write;
+    /* Of the files whose reads a stop ends, only memory devices accept an offset, and they ignore it. */
+    case SYS_pread64:
+      transfer.number = SYS_read;
+      break;
+    case SYS_readv: case SYS_preadv: case SYS_preadv2: case SYS_writev: case SYS_pwritev2:
+      transfer.number = number == SYS_writev || number == SYS_pwritev2 ? SYS_write : SYS_read;
       transfer.pieces = (struct iovec *)arguments[1], transfer.piece_count = (unsigned)arguments[2];
   }
   return finish_pieces(&transfer, done);

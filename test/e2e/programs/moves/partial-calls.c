@@ -41,6 +41,8 @@ static void *call(void *which) {
   long kind = (long)which;
   int fd = ends[kind][1];
   char received[64] = "";
+  /* A size that the compiler does not know makes _FORTIFY_SOURCE call other functions. */
+  volatile size_t room = sizeof received;
   struct iovec pieces[] = {{received, kind == RECVMMSG ? 1 : 2}, {received + (kind == RECVMMSG ? 1 : 2), 3}};
   if (kind == FULL_MESSAGES) pieces[1].iov_len = 2;
   if (kind >= SENDMMSG) pieces[0] = (struct iovec){sent, BYTES / 2}, pieces[1] = (struct iovec){sent + BYTES / 2, BYTES / 2};
@@ -50,9 +52,9 @@ static void *call(void *which) {
   if (kind == RECVMMSG || kind == FULL_MESSAGES || kind == SENDMMSG)
     assert(messages[0].msg_len == pieces[0].iov_len && messages[1].msg_len == pieces[1].iov_len);
   if (kind == UNIX_MINIMUM) assert(readv(fd, pieces, 2) == WANTED);
-  if (kind == TCP_MINIMUM) assert(recv(fd, received, sizeof received, 0) == WANTED);
+  if (kind == TCP_MINIMUM) assert(recv(fd, received, room, 0) == WANTED);
   if (kind == TCP_PEEK) assert(recv(fd, received, WANTED, MSG_PEEK | MSG_WAITALL) == WANTED);
-  if (kind == TERMINAL) assert(read(fd, received, sizeof received) == WANTED);
+  if (kind == TERMINAL) assert(read(fd, received, room) == WANTED);
   if (kind == PWRITEV2) assert(pwritev2(fd, pieces, 2, -1, 0) == BYTES);
   if (kind < SENDMMSG) assert(strcmp(received, "1234") == 0);
   return NULL;

@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -91,7 +92,8 @@ static void reuse_pid(void) {
   struct rusage usage;
   assert(second == first && getrusage(RUSAGE_CHILDREN, &usage) == 0);
   assert((usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1000 >= WORK_MS - 20);
-  assert(waitpid(second, &status, 0) == second && status == 0);
+  assert(wait4(-1, &status, 0, &usage) == second && status == 0);
+  assert((usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1000 < WORK_MS / 2);
 }
 
 /* Leaves room for CRIU's own code, but not for the library. */
@@ -103,11 +105,16 @@ static void use_all_addresses(void) {
   keep_time(clock_gettime);
 }
 
-static void read_random(bool uses_device) {
+static void read_random(const char *name) {
   static char bytes[RANDOM_BYTES];
   int device = open("/dev/urandom", O_RDONLY);
   mark("ready");
-  while (!has("go")) assert((uses_device ? read(device, bytes, sizeof bytes) : getrandom(bytes, sizeof bytes, 0)) == sizeof bytes);
+  while (!has("go")) {
+    if (strcmp(name, "random-call") == 0) assert(getrandom(bytes, sizeof bytes, 0) == sizeof bytes);
+    else if (strcmp(name, "random-read") == 0) assert(read(device, bytes, sizeof bytes) == sizeof bytes);
+    else if (strcmp(name, "random-pread") == 0) assert(pread(device, bytes, sizeof bytes, 0) == sizeof bytes);
+    else assert(preadv(device, &(struct iovec){bytes, sizeof bytes}, 1, 0) == sizeof bytes);
+  }
 }
 
 static void *send_twice(void *unused) {
@@ -144,7 +151,7 @@ int main(int count, char **arguments) {
   else if (strcmp(name, "reused-pid") == 0) reuse_pid();
   else if (strcmp(name, "no-descriptor") == 0) receive_without_descriptor();
   else if (strcmp(name, "no-addresses") == 0) use_all_addresses();
-  else if (strcmp(name, "getrandom") == 0 || strcmp(name, "urandom") == 0) read_random(*name == 'u');
+  else if (strstr(name, "random-")) read_random(name);
   else receive_with_control();
   return puts("same") < 0;
 }

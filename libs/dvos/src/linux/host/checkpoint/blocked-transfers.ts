@@ -30,6 +30,8 @@ const CALLS = {
   recvfrom: { x64: 45, arm64: 207, flagsAt: 3 },
   recvmsg: { x64: 47, arm64: 212, flagsAt: 2 },
   recvmmsg: { x64: 299, arm64: 243, flagsAt: 3 },
+  io_getevents: { x64: 208, arm64: 4 },
+  io_pgetevents: { x64: 333, arm64: 292 },
 } as const;
 const CALLS_BY_NUMBER = new Map(
   Object.entries(CALLS).map(([name, call]) => [
@@ -96,6 +98,7 @@ async function callOf(pid: number, thread: string): Promise<Call | undefined> {
 async function mayBePartial(pid: number, { name, args, flags }: Call): Promise<boolean> {
   if (name === 'recvfrom' || name === 'recvmsg') return (flags & MSG_WAITALL) !== 0;
   if (name === 'recvmmsg') return (flags & MSG_WAITALL) !== 0 || (!(flags & MSG_WAITFORONE) && args[2]! > 1);
+  if (name === 'io_getevents' || name === 'io_pgetevents') return args[1]! > 1;
   if (name !== 'write' || args[2]! > PIPE_BUF) return true;
   return !(await readlink(`/proc/${pid}/fd/${args[0]}`).catch(() => '')).startsWith('pipe:');
 }
