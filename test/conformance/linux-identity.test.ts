@@ -125,6 +125,27 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
     });
 
+    test('keeps page faults, context switches, written blocks and peak memory, also for GNU time', async () => {
+      const compilers = scaled({
+        ci: ['cc', 'cc -static -DSTATIC'],
+        lab: ['cc', 'cc -static -DSTATIC', 'musl-gcc -static -DSTATIC'],
+      });
+      const script = `dd if=/dev/zero of=/dev/null bs=64M count=1 status=none; for i in $(seq 100); do sleep 0.001; done
+        : >ready; until [ -e go ]; do sleep 1; done`;
+      const output = await outputAfterPauses([
+        // A last command would replace the shell, which has reaped the compiler.
+        ...compilers.map((compiler) => `${compiler} ../../usage.c; ./a.out /proc/self/stat; :`),
+        `/usr/bin/time -f 'script: %M KiB, %w switches' sh -c '${script}'`,
+        `/usr/bin/time -f 'small: %M KiB' sh -c ': >ready; until [ -e go ]; do sleep 1; done'`,
+      ]);
+      const [, peak, switches] = /^script: (\d+) KiB, (\d+) switches\n/m.exec(output)!.map(Number);
+      expect(output.replace(/^(script|small): .*\n/gm, '')).toBe('same\n'.repeat(compilers.length));
+      expect(peak).toBeGreaterThan(65_000);
+      expect(switches).toBeGreaterThan(200);
+      // CRIU's own memory does not count.
+      expect(Number(/^small: (\d+)/m.exec(output)![1])).toBeLessThan(4_000);
+    });
+
     const hostPidOf = (command) => execFileSync('pgrep', ['-nfx', command], { encoding: 'utf8' }).trim();
 
     test('finishes the transfers of a task whose library has no entries, as that of release 0.5.0', async () => {
@@ -153,33 +174,47 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('same\n');
     });
 
-    test('neither stops nor freezes a static program on arm64', async () => {
-      const task = await startWaiting("busybox sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' arm64");
-      const pids = [Number(hostPidOf('busybox sh -c .* arm64'))];
+    /** Checks a process of this host as a node with arm64 would. */
+    async function expectRefusedOnArm64(command: string, reason: string) {
+      const pids = [Number(hostPidOf(command))];
       await prepareTransfersForStop(pids);
       const { arch } = process;
       Object.defineProperty(process, 'arch', { value: 'arm64' });
       await expect(
         prepareTransfersForStop(pids).finally(() => Object.defineProperty(process, 'arch', { value: arch })),
-      ).rejects.toThrow('not x86-64');
+      ).rejects.toThrow(reason);
+    }
+
+    test('neither stops nor freezes a static program on arm64', async () => {
+      const task = await startWaiting("busybox sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' arm64");
+      await expectRefusedOnArm64('busybox sh -c .* arm64', 'not x86-64');
       await finish(task);
+    });
+
+    test('neither stops nor freezes a program that waits for several I/O events on arm64', async () => {
+      const task = await startWaiting('cc -pthread ../partial-calls.c; ./a.out events');
+      await expectRefusedOnArm64('./a.out events', 'waits in io_getevents');
+      expect(await finish(task)).toBe('same\n');
     });
 
     test('finishes transfers with wrappers alone, as on arm64', () => {
       const native = join(import.meta.dirname, '../../libs/dvos/native');
       const script = join(import.meta.dirname, 'wrapped-transfers.sh');
       const output = execFileSync('unshare', ['-m', 'sh', script, native, GUESTS], { encoding: 'utf8' });
-      expect(output).toBe('same\nsame\n');
+      expect(output).toBe('same\n'.repeat(5));
     });
 
     labTest('fills the buffers of long reads of random bytes', async () => {
-      const commands = ['getrandom', 'urandom'].map((name) => `cc ../../unusual-calls.c; ./a.out ${name}`);
-      expect(await outputAfterPauses(commands)).toBe('same\nsame\n');
+      const commands = [
+        ...['call', 'read', 'preadv'].map((name) => `cc ../../unusual-calls.c; ./a.out random-${name}`),
+        'cc -static -pthread ../../unusual-calls.c; ./a.out random-pread',
+      ];
+      expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
     });
 
     /** Moves the task, tells it so, and waits for its response. */
-    async function startMoved(name, response) {
-      const task = await startWaiting(`${UNUSUAL}; exec ./a.out ${name}`);
+    async function startMoved(name, response, build = UNUSUAL) {
+      const task = await startWaiting(`${build}; exec ./a.out ${name}`);
       await move(task.pid);
       writeFileSync(inHome(task.folder, 'moved'), '');
       await drvm.until(() => existsSync(inHome(task.folder, response)), SLOW_MS);
@@ -192,20 +227,23 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('same\n');
     });
 
-    labTest('gives a static process none of the time of an earlier one with its pid', async () => {
-      const task = await startMoved('reused-pid', 'reaped');
-      const hostPid = hostPidOf('./a.out reused-pid');
-      const last = Number(readFileSync(inHome(task.folder, 'pid'), 'utf8')) - 1;
-      execFileSync('nsenter', [
-        '-t',
-        hostPid,
-        '-p',
-        'sh',
-        '-c',
-        `echo ${last} >/proc/sys/kernel/ns_last_pid`,
-      ]);
-      expect(await finish(task)).toBe('same\n');
-    });
+    test.each(scaled({ ci: ['cc'], lab: ['cc', 'cc -static'] }))(
+      'gives a process none of the time of an earlier one with its pid: %s',
+      async (cc) => {
+        const task = await startMoved('reused-pid', 'reaped', `${cc} -pthread ../unusual-calls.c`);
+        const hostPid = hostPidOf('./a.out reused-pid');
+        const last = Number(readFileSync(inHome(task.folder, 'pid'), 'utf8')) - 1;
+        execFileSync('nsenter', [
+          '-t',
+          hostPid,
+          '-p',
+          'sh',
+          '-c',
+          `echo ${last} >/proc/sys/kernel/ns_last_pid`,
+        ]);
+        expect(await finish(task)).toBe('same\n');
+      },
+    );
 
     test.each(
       [
@@ -226,8 +264,11 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('same\n');
     });
 
-    test('keeps a static program that builds that path from parts in place', async () => {
-      const task = await startWaiting('cc -static -DFROM_PARTS ../proc-time.c; ./a.out stat');
+    test.each([
+      ['a static program', 'cc -static -DFROM_PARTS ../proc-time.c; ./a.out stat'],
+      ['a musl program', 'musl-gcc -DFROM_ROOT ../proc-time.c; ./a.out'],
+    ])('keeps %s that builds that path from parts in place', async (_, script) => {
+      const task = await startWaiting(script);
       await expect(move(task.pid)).rejects.toThrow('can read that from /proc');
       expect(await finish(task)).toBe('same\n');
     });
