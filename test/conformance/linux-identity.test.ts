@@ -15,6 +15,7 @@ jest.setTimeout(SLOW_MS);
 const GUESTS = join(import.meta.dirname, '../e2e/programs/moves');
 const BUILD = '../same-file.c -pthread -o program';
 const UNUSUAL = 'cc -static -pthread ../unusual-calls.c';
+const IO_GETEVENTS = 208;
 const PYTHON = '/usr/bin/python3 -B';
 
 describeAsRoot('the identity of a linux task', () => {
@@ -163,6 +164,28 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await outputAfterPauses(commands, removeEntries)).toBe('same\nsame\n');
     });
 
+    labTestWith('release')(
+      'is kept for a task with the library of release 0.5.0, whose table is shorter',
+      async () => {
+        // A static shell waits while the library is replaced.
+        const task = await startWaiting(
+          `exec busybox sh -c ': >ready; until [ -e replaced ]; do :; done; exec ${PYTHON} ../identity.py cases devices child loaded_library' 0.5.0`,
+        );
+        const replace = `git archive 7a65b623:libs/dvos/native/identity | tar -xC "$0"; cd "$0"
+        cc -O2 -shared -fPIC -fvisibility=hidden -nostdlib -ffreestanding -fno-stack-protector *.c -o old.so \\
+          -Wl,-z,noseparate-code,-z,norelro,-Bsymbolic,--version-script=versions.ld
+        cp --sparse=always old.so "$1"; : >replaced`;
+        const library = `/proc/${hostPidOf('busybox sh -c .* 0.5.0')}/root/dev/.drvs/identity.so`;
+        execFileSync('sh', ['-ec', replace, inHome(task.folder), library], {
+          cwd: join(import.meta.dirname, '../..'),
+        });
+        await drvm.until(() => existsSync(inHome(task.folder, 'cases/ready')), SLOW_MS);
+        for (const node of ['node2', 'node1']) await move(task.pid, node);
+        expect(await finish({ ...task, folder: `${task.folder}/cases` })).toMatch(/^ready\n(\w+: ok\n){3}$/);
+      },
+      SLOW_MS,
+    );
+
     test('finishes a call that the check has missed, in a static program without a free descriptor', async () => {
       const task = await startWaiting(`${UNUSUAL}; ./a.out no-descriptor`);
       const groups = readFileSync(`/proc/${hostPidOf('./a.out no-descriptor')}/cgroup`, 'utf8');
@@ -192,7 +215,9 @@ describeAsRoot('the identity of a linux task', () => {
     });
 
     test('neither stops nor freezes a program that waits for several I/O events on arm64', async () => {
-      const task = await startWaiting('cc -pthread ../partial-calls.c; ./a.out events');
+      const task = await startWaiting('cc -pthread ../unusual-calls.c; ./a.out events');
+      const call = `/proc/${hostPidOf('./a.out events')}/syscall`;
+      await drvm.until(() => readFileSync(call, 'utf8').startsWith(`${IO_GETEVENTS} `), SLOW_MS);
       await expectRefusedOnArm64('./a.out events', 'waits in io_getevents');
       expect(await finish(task)).toBe('same\n');
     });

@@ -71,15 +71,16 @@ func main() {
 	if ticks := userTicks(); ticks < 20 {
 		panic(ticks)
 	}
-	input.Close()
-	must(0, child.Wait())
-	if used := child.ProcessState.UserTime(); used < 190*time.Millisecond {
-		panic(used)
-	}
 	must(net.Dial("tcp", listener.Addr().String()))
 	must(listener.Accept())
 	if bytes := len(must(io.ReadAll(os.NewFile(uintptr(ends[0]), "pipe")))); bytes != 1<<20 {
 		panic(bytes)
+	}
+	// The child ends last, since its SIGCHLD could end the write.
+	input.Close()
+	must(0, child.Wait())
+	if used := child.ProcessState.UserTime(); used < 190*time.Millisecond {
+		panic(used)
 	}
 	fmt.Println("same")
 }

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <assert.h>
 #include <fcntl.h>
+#include <linux/aio_abi.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -142,6 +143,22 @@ static void receive_without_descriptor(void) {
   assert(recv(ends[1], (char[2]){0}, 2, MSG_WAITALL) == 2 && dup(1) < 0);
 }
 
+static void *exit_at_end(void *unused) {
+  await("go");
+  assert(write(1, "same\n", 5) == 5);
+  _exit(0);
+  return unused;
+}
+
+static void wait_for_events(void) {
+  aio_context_t context = 0;
+  struct io_event events[2];
+  assert(syscall(SYS_io_setup, 2, &context) == 0);
+  pthread_create(&(pthread_t){0}, NULL, exit_at_end, NULL);
+  mark("ready");
+  assert(syscall(SYS_io_getevents, context, 2, 2, events, NULL) == 2);
+}
+
 int main(int count, char **arguments) {
   assert(count == 2);
   const char *name = arguments[1];
@@ -152,6 +169,7 @@ int main(int count, char **arguments) {
   else if (strcmp(name, "no-descriptor") == 0) receive_without_descriptor();
   else if (strcmp(name, "no-addresses") == 0) use_all_addresses();
   else if (strstr(name, "random-")) read_random(name);
+  else if (strcmp(name, "events") == 0) wait_for_events();
   else receive_with_control();
   return puts("same") < 0;
 }
