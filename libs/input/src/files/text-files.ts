@@ -12,7 +12,9 @@ const PADDING = Buffer.from('\n\n');
  */
 export function decodeText(bytes: Uint8Array): string {
   // Only one 8-bit encoding is supported, so chardet's ranking of those is not used.
-  const unicode = analyse(Buffer.concat([bytes, PADDING])).find(({ name }) => /^UTF-(8|16)/.test(name));
+  // It takes the `ÁŠ` of Windows-1252 for UTF-8, in which the byte of `Á` never occurs.
+  const supported = bytes.includes(0xc1) ? /^UTF-16/ : /^UTF-(8|16)/;
+  const unicode = analyse(Buffer.concat([bytes, PADDING])).find(({ name }) => supported.test(name));
   if (!unicode?.name.startsWith('UTF-16')) requireOneEncoding(bytes);
   let text: string;
   try {

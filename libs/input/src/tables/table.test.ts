@@ -33,7 +33,7 @@ describe('CSV', () => {
     'João,JOÃO,Conceição,CONCEIÇÃO,Simões,SIMÕES,Luís,Antônio,Ângela,Inês',
     'François,Hélène,Éric,Zoë,Anaïs,Leb\x9cuf,D\x92Angelo,Nom d\x92utilisateur,élève,«\xa0Léa\xa0»',
     'Müller,MÜLLER,Jörg,BJÖRN,Käthe,Weiß,Özil,\x84Jürgen\x93,\x93Bob\x94 O\x92Brien,Ana\x96Eva',
-    'Milo\x9a,\x8aimon,\x8eeljko,Dra\x9een,Øystein,Þóra,ørjan',
+    'Milo\x9a,\x8aimon,\x8eeljko,Dra\x9een,TOMÁ\x8a,Øystein,Þóra,ørjan',
   ])('in Windows-1252 keeps %s', (list) => {
     for (const names of [list.split(','), ...list.split(',').map((name) => [name])])
       expect(rowsOf(inBytes(...names)).map(([, name]) => name)).toEqual(

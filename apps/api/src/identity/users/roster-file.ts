@@ -1,9 +1,11 @@
 /** The people of a roster: an export of Moodle, Canvas or Guaraní, or a list of addresses. */
+import { isUtf8 } from 'node:buffer';
 import { DrvsError, type Localizable, msg, type Role, StaffRole } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
 import type { TableRow } from '@drvs/input/tables';
 import { z } from 'zod';
 import { issueText } from '../../platform/http/issue-text.js';
+import { requireLegibleNames } from './garbled-names.js';
 import { type RosterColumn, type RosterOptions, readRosterTable } from './roster-table.js';
 import { DisplayName, Email, UserName } from './user-input.js';
 
@@ -55,7 +57,10 @@ export async function readRoster(
   file: string,
   options: RosterOptions = {},
 ): Promise<{ entries: RosterEntry[]; notices: Localizable[]; headers: string[] }> {
-  const { rows, noticeTexts: notices, headers } = await readRosterTable(file, options);
+  const bytes = Buffer.from(file, 'base64');
+  const { rows, noticeTexts: notices, headers } = await readRosterTable(bytes, options);
+  // UTF-16 and workbooks have zero bytes. Their names, like those in UTF-8, are read exactly.
+  if (!isUtf8(bytes) && !bytes.includes(0)) requireLegibleNames(rows);
   const entries = rows.flatMap((row) => {
     if (isPerson(row)) return entryOf(row, options);
     notices.push(msg`line ${row.line} is not a person, and is left out`);

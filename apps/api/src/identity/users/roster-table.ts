@@ -72,11 +72,10 @@ export interface RosterTable {
 
 /** @throws DrvsError, with `details.headers` if choosing the columns may help */
 export async function readRosterTable(
-  file: string,
+  bytes: Uint8Array,
   { hasTeams, maxRows, columns = {} }: RosterOptions,
 ): Promise<RosterTable> {
   const { likelyHeaders, readAddressList, readTable } = await import('@drvs/input/tables');
-  const bytes = Buffer.from(file, 'base64');
   const rows = readAddressList(bytes)?.map(({ line, address, name }) => {
     const cells = { email: { text: address, column: 'email' }, fullName: { text: name, column: 'name' } };
     return { line, cells, fault: null };
