@@ -16,9 +16,7 @@ import {
   withValues,
 } from './criu-tables.js';
 import { pinnedError } from './obstacles.js';
-
-/** From CRIU's images/mnt.proto. */
-const MOUNT = { device: 3, root: 6, path: 7, source: 8, type: 14, externalKey: 18 };
+import { MOUNT } from './shared-files.js';
 
 const isNfs = (mount: Message): boolean => textIn(mount, MOUNT.type).startsWith('nfs');
 const rootOf = (mount: Message): string =>

@@ -27,7 +27,7 @@ const REGULAR = { id: 1, name: 6, mount: 7, size: 8, mode: 10, buildId: 11 };
 const REMAP = { originalId: 1, remapId: 2, type: 3 };
 const [REMAP_LINKED, REMAP_GHOST] = [0, 1];
 const GHOST = { uid: 1, gid: 2, mode: 3 };
-const MOUNT = { id: 2, path: 7 };
+export const MOUNT = { id: 2, device: 3, root: 6, path: 7, source: 8, type: 14, externalKey: 18 };
 /** From CRIU's include/magic.h. */
 const MAGIC = { remaps: 0x5913_3954, ghost: 0x5258_3605 };
 const INOTIFY = { watch: 5, inode: 2, mask: 3, handle: 7, path: 4 };
