@@ -83,7 +83,7 @@ export class BinaryReader {
   }
 }
 
-const decoder = new TextDecoder();
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();
 
 export class BinaryWriter {

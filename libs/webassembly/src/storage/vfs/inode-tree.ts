@@ -126,20 +126,23 @@ export class InodeTree {
         this.#enter(parent, record.name, inode, record.at);
         return;
       }
-      case 'unlink':
-        this.#leave(this.#directory(record.parent), record.name, record.at);
+      case 'unlink': {
+        const parent = this.#directory(record.parent);
+        this.#leave(parent, storedName(parent, record.name), record.at);
         return;
+      }
       case 'rename': {
         const parent = this.#directory(record.parent);
         const newParent = this.#directory(record.newParent);
-        const entry = parent.entries!.get(record.name);
+        const name = storedName(parent, record.name);
+        const entry = parent.entries!.get(name);
         if (!entry) throw new Error(`"${record.name}" does not exist`);
         const { inode } = entry;
         inode.changedMs = record.at;
         // The moved file is kept alive between losing its old name and having the new one.
         inode.opens++;
         if (newParent.entries!.get(record.newName)) this.#leave(newParent, record.newName, record.at);
-        this.#leave(parent, record.name, record.at);
+        this.#leave(parent, name, record.at);
         if (inode.entries) inode.links++;
         this.#enter(newParent, record.newName, inode, record.at);
         inode.opens--;
@@ -366,4 +369,9 @@ function attributesOf(inode: Inode): MetadataRecord {
     uid: inode.uid,
     gid: inode.gid,
   };
+}
+
+/** Releases up to 0.5.0 dropped a name's leading U+FEFF when they read the journal, so their later records lack it. */
+function storedName({ entries }: Inode, name: string): string {
+  return !entries!.get(name) && entries!.get(`\uFEFF${name}`) ? `\uFEFF${name}` : name;
 }

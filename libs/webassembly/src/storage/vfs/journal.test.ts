@@ -9,6 +9,7 @@ import { FILE_DIRECTORY, FILE_REGULAR } from '../../abi/vfs-calls.js';
 import { InodeTree, ROOT } from './inode-tree.js';
 import { Journal } from './journal.js';
 import type { MetadataRecord } from './metadata-record.js';
+import { decodePath } from './path.js';
 
 let folder: string;
 beforeAll(() => {
@@ -102,6 +103,38 @@ describe('crc32c', () => {
     expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283);
     const half = crc32c(Buffer.from('1234'));
     expect(crc32c(Buffer.from('56789'), 0, 5, half)).toBe(0xe3069283);
+  });
+});
+
+describe('a name that begins with U+FEFF', () => {
+  const name = '\uFEFFa';
+  const common = {
+    file: FILE_REGULAR,
+    mode: 0o644,
+    device: 0,
+    parent: ROOT,
+    target: '',
+    at: 1,
+    uid: 0,
+    gid: 0,
+  };
+  const made: MetadataRecord = { kind: 'make', inode: new InodeTree().nextNumber, name, ...common };
+  function namesAfter(...records: MetadataRecord[]): string[] {
+    write(join(folder, 'mark'), [made, ...records]);
+    return [...load(join(folder, 'mark')).tree.records()].flatMap((each) =>
+      'name' in each ? each.name : [],
+    );
+  }
+
+  it('is kept in a path and in the journal', () => {
+    expect(decodePath(Buffer.from(name))).toBe(name);
+    expect(namesAfter({ ...made, inode: made.inode + 1, name: 'a' })).toEqual([name, 'a']);
+  });
+
+  it('is found by the records of release 0.5.0, which dropped that character at a restart', () => {
+    const lost = { parent: ROOT, name: 'a', at: 2 };
+    expect(namesAfter({ kind: 'unlink', ...lost })).toEqual([]);
+    expect(namesAfter({ kind: 'rename', ...lost, newParent: ROOT, newName: 'b' })).toEqual(['b']);
   });
 });
 

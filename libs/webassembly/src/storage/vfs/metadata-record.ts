@@ -100,7 +100,7 @@ const KINDS = [
   'extent',
   'copies',
 ] as const;
-const decoder = new TextDecoder('utf-8', { fatal: true });
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 class Writer {
   at = 0;

@@ -29,7 +29,7 @@ export const KEEP_LAST = 2;
 /** Absolute paths and links lead to the root of the DRVM: for its own administration. */
 export const UNCONFINED = 4;
 
-const decoder = new TextDecoder('utf-8', { fatal: true });
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** @returns the path as text, or a negative status. */
 export function decodePath(bytes: Uint8Array): string | number {

@@ -9,7 +9,7 @@ import type { VfsState } from './state.js';
 /** Linux's bound for the first line. */
 const MAX_LINE_BYTES = 256;
 const MARK = 0x2123; // "#!", little-endian
-const decoder = new TextDecoder();
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** The interpreter and at most one argument for it, in which blanks may be, as on Linux; null: it is no script. */
 export function scriptLine(vfs: VfsState, inode: Inode): readonly [string, ...string[]] | null {

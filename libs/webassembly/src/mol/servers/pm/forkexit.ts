@@ -14,7 +14,7 @@ import {
 import type { PmCall, PmState, ProgramRequest, SpawnRequest } from './state.js';
 import type { ProcessEntry } from './table.js';
 
-const decoder = new TextDecoder('utf-8', { fatal: true });
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Strings that end with a NUL each. @returns a negative status when the bytes are none. */
 function strings(bytes: Uint8Array): string[] | number {

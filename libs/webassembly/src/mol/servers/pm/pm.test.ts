@@ -226,6 +226,13 @@ describe('PM', () => {
     expect(ask(parent.endpoint, PM_SPAWN, [3, 6, 6, 4, 1, 9 << 8], data)?.type).toBe(EINVAL);
     expect(spawns.length).toBe(1);
   });
+
+  test('keeps a U+FEFF at the start of the arguments and of the environment', async () => {
+    const { parent, ask, spawns } = build();
+    ask(parent.endpoint, PM_SPAWN, [3, 2, 5, 7, 0, 0], Buffer.from('ls\uFEFFa\0\uFEFFA=1\0'));
+    await settled();
+    expect(spawns[0]).toMatchObject({ args: ['\uFEFFa'], env: ['\uFEFFA=1'] });
+  });
 });
 
 describe('wait', () => {
