@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CgroupTree } from '@drvs/dvos/host';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { CgroupTree, detectCgroups } from '@drvs/dvos/host';
+import { afterAll, afterEach, beforeEach, expect, test } from '@jest/globals';
 import { createLog } from '../log.js';
-import { InstrumentService } from './instrument-service.js';
+import { InstrumentService, LOADER_LIMITS } from './instrument-service.js';
 import { ModuleCache } from './module-cache.js';
 
 /** The child here is a small program with the loader's manners (module in, result out, ErrorBody on standard error). */
@@ -18,6 +18,8 @@ if (module.toString() === 'refuse') {
   process.exit(1);
 }
 if (module.toString() === 'crash') process.abort();
+if (module.includes('hang')) await new Promise(() => setInterval(() => {}, 1_000));
+if (module.toString() === 'grow') Buffer.alloc(400 * 2 ** 20, 1);
 process.stdout.write('ready:' + module);
 `;
 
@@ -28,22 +30,30 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-async function serviceOf(version = 'v1', maxBytes?: number): Promise<InstrumentService> {
+async function serviceOf(
+  version = 'v1',
+  maxBytes?: number,
+  limits = {},
+  tree = new CgroupTree([]),
+): Promise<InstrumentService> {
   const cache = new ModuleCache(join(folder, 'modules'), version, maxBytes);
-  return new InstrumentService({
-    cache,
-    loaderMain: join(folder, 'main.mjs'),
-    tree: new CgroupTree([]),
-    privileges: {
-      namespaces: [],
-      unshare: [],
-      hasOwnUsers: false,
-      users: null,
-      canGiveUpPrivileges: false,
-      notes: [],
+  return new InstrumentService(
+    {
+      cache,
+      loaderMain: join(folder, 'main.mjs'),
+      tree,
+      privileges: {
+        namespaces: [],
+        unshare: [],
+        hasOwnUsers: false,
+        users: null,
+        canGiveUpPrivileges: false,
+        notes: [],
+      },
+      log: createLog('error', 'test'),
     },
-    log: createLog('error', 'test'),
-  });
+    { ...LOADER_LIMITS, ...limits },
+  );
 }
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
@@ -73,6 +83,33 @@ test("the loader's refusal arrives unchanged, and its crash as an error", async 
     hint: 'compile it',
   });
   await expect(instrument(service, 'crash')).rejects.toMatchObject({ code: 'UnsupportedModule' });
+  expect(await instrument(service, 'after')).toBe('ready:after');
+});
+
+const SLOTS = availableParallelism();
+test.each([{ queuedPrograms: 1 }, { queuedBytes: 8 * (SLOTS + 1) }])(
+  'loaders that hang time out, and a queue with %j refuses a program until it has room again',
+  async (limit) => {
+    const service = await serviceOf('v1', undefined, { ...limit, timeoutMs: 500 });
+    const codeOf = (nth: number) => instrument(service, `hang${nth}`.padEnd(8)).catch(({ code }) => code);
+    const codes = await Promise.all(Array.from({ length: SLOTS + 2 }, (_, nth) => codeOf(nth)));
+    expect(codes.sort()).toEqual([...Array(SLOTS + 1).fill('Timeout'), 'TooManyRequests']);
+    expect(await codeOf(0)).toBe('Timeout');
+  },
+);
+
+const { tree } = await detectCgroups(`test-loader-${process.pid}`);
+const testWithMemoryLimit = tree.versionOf('memory') === null ? test.skip : test;
+afterAll(async () => {
+  for (const group of [tree.group('loader'), tree.group()]) await group.remove();
+});
+
+testWithMemoryLimit('a loader that exceeds its memory limit fails only that program', async () => {
+  const service = await serviceOf('v1', undefined, { memoryMiB: 128 }, tree);
+  await expect(instrument(service, 'grow')).rejects.toMatchObject({
+    code: 'ProgramTooLarge',
+    message: 'instrumenting the program took more than 128 MiB of memory',
+  });
   expect(await instrument(service, 'after')).toBe('ready:after');
 });
 

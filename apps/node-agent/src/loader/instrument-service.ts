@@ -17,17 +17,19 @@ import type { ModuleCache } from './module-cache.js';
 /** Programs larger than this are refused, as by the DVOS. The result must fit a frame of the control socket. */
 const MAX_MODULE_BYTES = 32 * 1024 * 1024;
 const MAX_RESULT_BYTES = 76 * 1024 * 1024;
-/** A branchy program of 1.3 MB takes up to 40 s of CPU time; the largest may take longer on a busy host. */
-const INSTRUMENT_TIMEOUT_MS = 240_000;
-const LOADER_MEMORY_MIB = 2_048;
 const MAX_LOADER_PIDS = 64;
 /** Below everything else on the node: tenants' running programs come first. */
 const LOADER_CPU_WEIGHT = 25;
 const MAX_ERROR_BYTES = 64 * 1024;
 const SLOTS = availableParallelism();
-const MAX_QUEUED_PROGRAMS = 256;
-/** Programs that wait are held in the agent's memory. */
-const MAX_QUEUED_BYTES = 256 * 1024 * 1024;
+export const LOADER_LIMITS = {
+  /** A branchy program of 1.3 MB takes up to 40 s of CPU time; the largest may take longer on a busy host. */
+  timeoutMs: 240_000,
+  memoryMiB: 2_048,
+  queuedPrograms: 256,
+  /** Programs that wait are held in the agent's memory. */
+  queuedBytes: 256 * 1024 * 1024,
+};
 
 export interface InstrumentSettings {
   cache: ModuleCache;
@@ -46,7 +48,10 @@ export class InstrumentService {
   readonly #turns = new Semaphore(SLOTS);
   #heldBytes = 0;
 
-  constructor(private readonly settings: InstrumentSettings) {}
+  constructor(
+    private readonly settings: InstrumentSettings,
+    private readonly limits = LOADER_LIMITS,
+  ) {}
 
   /** The handler of AgentServices['loader.instrument']. */
   readonly handle = async (params: unknown, context: RpcContext): Promise<unknown> => {
@@ -74,7 +79,7 @@ export class InstrumentService {
 
   async #runInSlot(sha256: string, module: Uint8Array): Promise<Uint8Array> {
     const waiting = Math.max(0, this.#underWay.size - SLOTS);
-    if (waiting >= MAX_QUEUED_PROGRAMS || this.#heldBytes + module.length > MAX_QUEUED_BYTES) {
+    if (waiting >= this.limits.queuedPrograms || this.#heldBytes + module.length > this.limits.queuedBytes) {
       throw new DrvsError(
         'TooManyRequests',
         `${waiting} programs are waiting to be instrumented on this node`,
@@ -104,15 +109,16 @@ export class InstrumentService {
 
   async #run(slot: number, module: Uint8Array): Promise<Uint8Array> {
     const { tree, privileges, loaderMain } = this.settings;
+    const { timeoutMs, memoryMiB } = this.limits;
     const group = tree.isEmpty ? null : tree.group('loader', `slot${slot}`);
     group?.create();
-    group?.set({ memoryMiB: LOADER_MEMORY_MIB, pids: MAX_LOADER_PIDS, cpuWeight: LOADER_CPU_WEIGHT });
+    group?.set({ memoryMiB, pids: MAX_LOADER_PIDS, cpuWeight: LOADER_CPU_WEIGHT });
     const killsBefore = group?.usage().memoryKills ?? 0;
     const uid = privileges.hasOwnUsers && privileges.users ? privileges.users.first : null;
     const [file, ...args] = commandInGroup(group, [
       ...(privileges.canGiveUpPrivileges ? giveUpPrivileges(uid) : []),
       process.execPath,
-      `--max-old-space-size=${LOADER_MEMORY_MIB / 2}`,
+      `--max-old-space-size=${memoryMiB / 2}`,
       // Functions are nested as deeply as their programmers like, and so is the work on them (KiB; threads have 8 MiB).
       '--stack-size=4000',
       loaderMain,
@@ -122,7 +128,7 @@ export class InstrumentService {
       env: { PATH: process.env.PATH, LANG: 'C.UTF-8', NODE_ENV: 'production' },
       encoding: 'buffer',
       maxBuffer: MAX_RESULT_BYTES,
-      timeout: INSTRUMENT_TIMEOUT_MS,
+      timeout: timeoutMs,
       killSignal: 'SIGKILL',
     });
     // If it ends before it has read all, its exit says why.
@@ -130,7 +136,7 @@ export class InstrumentService {
     try {
       return (await run).stdout;
     } catch (error) {
-      throw explainFailure(error as Failure, (group?.usage().memoryKills ?? 0) > killsBefore);
+      throw explainFailure(error as Failure, (group?.usage().memoryKills ?? 0) > killsBefore, this.limits);
     } finally {
       await group?.remove();
     }
@@ -139,7 +145,7 @@ export class InstrumentService {
 
 type Failure = Omit<ExecFileException, 'stderr'> & { stderr: Buffer };
 
-function explainFailure(error: Failure, ranOutOfMemory: boolean): Error {
+function explainFailure(error: Failure, ranOutOfMemory: boolean, limits: typeof LOADER_LIMITS): Error {
   if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
     return new DrvsError(
       'ProgramTooLarge',
@@ -150,14 +156,14 @@ function explainFailure(error: Failure, ranOutOfMemory: boolean): Error {
   if (error.killed) {
     return new DrvsError(
       'Timeout',
-      `instrumenting the program timed out after ${INSTRUMENT_TIMEOUT_MS / 1_000} s`,
+      `instrumenting the program timed out after ${limits.timeoutMs / 1_000} s`,
       { hint: 'Build it smaller (-Oz), or try again when the node is less busy.' },
     );
   }
   if (ranOutOfMemory) {
     return new DrvsError(
       'ProgramTooLarge',
-      `instrumenting the program took more than ${LOADER_MEMORY_MIB} MiB of memory`,
+      `instrumenting the program took more than ${limits.memoryMiB} MiB of memory`,
       { hint: 'Build it smaller (-Oz, fewer inlined functions).' },
     );
   }
