@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { DrvsError, msg, NODE_DOWN_AFTER_MS, textFields } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
@@ -13,6 +13,7 @@ import { type Database } from '../../apps/api/src/platform/database/database.js'
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
 import { labTest } from '../support/lab.js';
 import { testWith } from '../support/requirements.js';
+import { spanishOf } from '../support/spanish.js';
 
 const TEST_MS = 240_000;
 const MIB = 1 << 20;
@@ -454,6 +455,9 @@ describe('a task that turns out to be pinned during a drain', () => {
         code: 'NodeNotEmpty',
         message: expect.stringMatching(/pid 2 \(python3 train.py: it uses io_uring\), pid 4/),
       });
+      expect(spanishOf(error.texts.message)).toMatch(
+        /^n1 no está vacío: lab@n1 \(una tarea no se puede migrar: pid 2 /,
+      );
       expect(result.slices).toMatchObject([{ drvm: 'lab', processes: 2 }]);
       expect(tasks.map(({ node, moves = 0 }) => `${node} ${moves}`)).toEqual([
         'n2 1',
@@ -487,13 +491,17 @@ describe('a task that turns out to be pinned during a drain', () => {
     async () => {
       await nodes('n1', 'n2');
       await create({ nodes: ['n1', 'n2'], memoryMiB: 600 });
-      tasks = [task(1, 'n1'), task(2, 'n1', { pinned: 'it uses io_uring' })];
+      const pinned = textFields('pinned', msg`its NFS mount at ${'/a'} cannot be made again on another node`);
+      tasks = [task(1, 'n1'), task(2, 'n1', pinned)];
       hasRoom = true;
       expect((await rest('POST', 'nodes/n1/drain-preview', {})).drvms).toMatchObject([
         { stays: true, to: ['n2'], tasks: [{ to: 'n2' }, { to: null }] },
       ]);
       const { error } = await ended(await apply({ kind: 'drain', node: 'n1' }));
-      expect(error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
+      expect(error.message).toContain(`pid 2 (python3 train.py: ${pinned.pinned})`);
+      expect(spanishOf(error.texts.message)).toContain(
+        `una tarea no se puede migrar: pid 2 (python3 train.py: ${spanishOf(pinned.pinnedText)})`,
+      );
       expect([tasks.map(({ node }) => node), await placesOf()]).toEqual([
         ['n2', 'n1'],
         ['n1', 'n2*'],

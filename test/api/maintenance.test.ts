@@ -12,6 +12,7 @@ import { Guests, runningDrvm } from '../support/guests.js';
 import { labTest } from '../support/lab.js';
 import { Machine } from '../support/machine.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
+import { spanishOf } from '../support/spanish.js';
 
 /** Each node offers 4 vCPU and 4 GiB. */
 let postgres: TestPostgres;
@@ -225,6 +226,9 @@ describe('the maintenance of a list of nodes', () => {
       state: 'failed',
       error: { message: expect.stringContaining('node2 is not empty: grande@node2') },
     });
+    expect(spanishOf(failed.error.texts.message)).toMatch(
+      /node2 no está vacío: grande@node2 \(allí queda muy poco libre: necesita .*; falta de lugar en 2 nodos\)$/,
+    );
     expect(outcomeOf(failed)).toMatchObject([
       { node: 'node2', state: 'closed' },
       { node: 'node1', state: 'untouched' },

@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { localize } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeFiles, operate, putFile, succeed } from '../support/drvm-files.js';
 import { labTestWith } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { startSeaweedFs } from '../support/seaweedfs.js';
+import { spanishOf } from '../support/spanish.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
 import { stackSql } from '../support/stack-sql.js';
 
@@ -116,7 +118,9 @@ describeWith('restic')('Backups', () => {
       expect((await operate(stack, 'POST', `backups/${backup}/restore`, {})).error.code).toBe(
         'BackupDamaged',
       );
-      expect(await stateOf(`backups/${backup}`)).toBe('damaged');
+      const { state, damage, damageText } = (await stack.rest('GET', `backups/${backup}`)).body;
+      expect([state, localize(damageText)]).toEqual(['damaged', damage]);
+      expect(spanishOf(damageText)).not.toBe(damage);
       expect(await describeFiles(stack, 'aula')).toEqual(present);
       expect(await stack.list('drvms/aula/processes')).toMatchObject([{ pid, exitCode: null }]);
       expect((await operate(stack, 'POST', `backups/${backup}/restore`, { name: 'half' })).state).toBe(

@@ -16,6 +16,7 @@ import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { z } from 'zod';
 import { fromZod, toDrvsError, toProblem } from '../../apps/api/src/platform/http/problem.filter.js';
+import { validate } from '../../libs/webassembly/src/loader/validate.js';
 import { errorTexts } from '../support/error-texts.js';
 import { labTest } from '../support/lab.js';
 import { untranslatedTexts } from '../support/untranslated-texts.js';
@@ -96,6 +97,13 @@ describe('Errors in Spanish', () => {
     expect(error.message).toBe('ana (3 of 30): 512 has no unit');
     expect(inSpanish(error)).toBe('ana (3 de 30): a 512 le falta la unidad');
     expect(inSpanish(thrownBy(parseInstant, 'soon'))).toBe('"soon" no es una fecha ni una hora');
+  });
+
+  it('translate why a WebAssembly program is refused', () => {
+    const refusalOf = (hex) => inSpanish(thrownBy(validate, Buffer.from(`0061736d01000000${hex}`, 'hex')));
+    expect(refusalOf('')).toBe('El programa no tiene memoria');
+    expect(refusalOf('0503010401')).toMatch(/^El programa usa memorias de 64 bits, /);
+    expect(refusalOf('6300')).toMatch(/no es válido: sección desconocida 99$/);
   });
 
   it('translate the notices of an import', () => {

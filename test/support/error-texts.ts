@@ -12,7 +12,7 @@ const SOURCES = [
 export const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 /** Start-up, commands on a host and the protocols themselves: only tagged texts need a translation. */
 export const NOT_IN_THE_PORTAL =
-  /node-agent\/src\/(?!supervisor|container|power)|pool-marker|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|policy\/src\/(simulation\/trace|snapshot)\//;
+  /node-agent\/src\/(?!supervisor|container|loader|power)|pool-marker|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|policy\/src\/(simulation\/trace|snapshot)\//;
 
 /** Functions that take a text which the portal shows, wherever they are called. */
 const SHOWING = [
@@ -35,6 +35,7 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
   'apps/api/src/drvms/conditions/lost-slices.ts': ['what'],
   'apps/api/src/orchestration/failure/failure-state.ts': ['enter', 'reason', 'why', 'says', 'inWords'],
   'apps/api/src/orchestration/maintenance/maintenance-steps.ts': ['add', 'oneByOne', 'sideBySide'],
+  'apps/api/src/orchestration/plans/plan-executor.ts': ['unnamed'],
   'apps/api/src/orchestration/plans/plan-steps.ts': ['name'],
   'apps/api/src/orchestration/refresh/refresh-executor.ts': ['name'],
   'libs/dvos/src/supervisor/primary/tasks.ts': [
@@ -49,6 +50,7 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
   'apps/node-agent/src/inventory/cdi.ts': ['NVIDIA_REMEDY', 'remedy', 'note'],
   'apps/node-agent/src/inventory/check.ts': ['detail'],
   'apps/node-agent/src/inventory/discover.ts': ['notes.push'],
+  'apps/node-agent/src/supervisor/supervisor.ts': ['detail'],
   'apps/node-agent/src/supervisor/container-watch.ts': ['this.setState'],
   'libs/contracts/src/node-kinds.ts': ['STILL_TRYING'],
   'libs/dvos/src/host/cgroups/detect.ts': ['notes', 'notes.push', 'why'],
@@ -76,7 +78,20 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
   'libs/dvos/src/linux/slurm/job-request.ts': ['notices.push'],
   'libs/dvos/src/supervisor/host/support.ts': ['missingSupport'],
   'libs/dvos/src/vm/host/host.ts': ['obstacles.push'],
-  'libs/policy/src/plan/reasons.ts': ['ADVICE'],
+  'libs/dvos/src/vm/primary/disk-limit.ts': ['#findAwaited'],
+  'libs/policy/src/plan/reasons.ts': ['ADVICE', 'RULE_WORDS'],
+  'libs/policy/src/drain/drain.ts': ['FIRST'],
+  'libs/webassembly/src/loader/instructions.ts': [
+    'UnsupportedInstruction',
+    'EXCEPTIONS',
+    'REFERENCES',
+    'THREADS',
+    'MalformedModule',
+  ],
+  'libs/webassembly/src/loader/instrument.ts': ['unsupported'],
+  'libs/webassembly/src/loader/module.ts': ['UnsupportedInstruction'],
+  'libs/webassembly/src/loader/unwinding.ts': ['UnsupportedInstruction'],
+  'libs/webassembly/src/loader/validate.ts': ['unsupported', 'TARGET_HINT', 'hint', 'describe'],
 };
 
 /** What a node declares, assigns to or calls. */

@@ -6,9 +6,9 @@ import { idOf, NOT_IN_THE_PORTAL, NOT_SOURCE, ROOT } from './error-texts.js';
 
 type Literal = ts.StringLiteralLike | ts.TemplateExpression;
 
-/** The portal words a placement's refusal from its details, and the others are for programs, logs or a host's terminal. */
+/** The portal words a placement's refusal from its details and a planner's from its rule, except in a drain. The others are for programs, logs or a host's terminal. */
 const NOT_SHOWN =
-  /policy\/src\/(placement\/refusal|plan\/cluster-state)|contracts\/src\/(rpc|localizable)|\/enrolment\/|apps\/cli\/|libs\/client\/|api\/src\/(backups\/control-plane\/|drvms\/files\/batch-body|[a-z-]+\.ts)/;
+  /policy\/src\/(balance\/|consolidate\/|power\/wake|undo\/|placement\/refusal|plan\/cluster-state)|contracts\/src\/(rpc|localizable)|\/enrolment\/|apps\/cli\/|libs\/client\/|api\/src\/(backups\/control-plane\/|drvms\/files\/batch-body|[a-z-]+\.ts)/;
 /** Commands, the "or" between their options, a range of versions, and the stand-ins for a status or a node's name. */
 const NOT_WORDING = /^(drvs |\$ |`--| or $|\{0\} to \{1\}$|exit \{0\}$|node \{0\}$|a fenced node$)/;
 /** Of the frozen WebAssembly kinds, only whole messages are checked. */
@@ -46,6 +46,15 @@ function argumentsFor(checker: ts.TypeChecker, parameter: ts.ParameterDeclaratio
     .map((call) => call.arguments[parent.parameters.indexOf(parameter)]);
 }
 
+/** What a property's own file assigns to it. */
+const assignedTo = (checker: ts.TypeChecker, property: ts.PropertyDeclaration): ts.Node[] =>
+  descendants(property.getSourceFile(), ts.isBinaryExpression)
+    .filter(
+      ({ left, operatorToken }) => operatorToken.getText() === '=' && ts.isPropertyAccessExpression(left),
+    )
+    .filter(({ left }) => checker.getSymbolAtLocation(left)?.valueDeclaration === property)
+    .map(({ right }) => right);
+
 /** The expressions from which the text of an expression comes. */
 function partsOf(checker: ts.TypeChecker, node: ts.Node): readonly (ts.Node | undefined)[] {
   if (ts.isTemplateExpression(node)) return node.templateSpans.map(({ expression }) => expression);
@@ -78,6 +87,7 @@ function partsOf(checker: ts.TypeChecker, node: ts.Node): readonly (ts.Node | un
   if (declaration === undefined) return [];
   if (ts.isVariableDeclaration(declaration) || ts.isPropertyAssignment(declaration))
     return [declaration.initializer];
+  if (ts.isPropertyDeclaration(declaration)) return assignedTo(checker, declaration);
   return ts.isParameter(declaration) ? argumentsFor(checker, declaration) : resultsOf(declaration);
 }
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode } from './errors.js';
 import type { ContainerContracts } from './method-contract.js';
-import { WARNING_TEXTS } from './views/common.js';
+import { LocalizableView, WARNING_TEXTS } from './views/common.js';
 
 /** A batch of an archive holds at most this many bytes of data and names, and this many pieces. */
 export const ARCHIVE_BATCH_BYTES = 512 * 1024;
@@ -212,6 +212,7 @@ export const BackupView = z.object({
   state: z.enum(['unverified', 'verified', 'damaged']),
   verifiedAt: z.iso.datetime().nullable(),
   damage: z.string().nullable(),
+  damageText: LocalizableView.optional().describe('The damage, for translation'),
   resticSnapshot: z.string(),
 });
 export type BackupView = z.infer<typeof BackupView>;

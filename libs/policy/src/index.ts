@@ -1,7 +1,7 @@
 export { planBalance, planMending } from './balance/balance.js';
 export { planConsolidation } from './consolidate/consolidate.js';
 export { partForTasks } from './drain/divide-slice.js';
-export { planDrain } from './drain/drain.js';
+export { listTasks, planDrain } from './drain/drain.js';
 export { planEvacuation } from './evacuate/evacuate.js';
 export {
   inPlacingOrder,

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, messageOf, msg } from '@drvs/contracts';
 import type { FastifyInstance } from 'fastify';
 
 /** Seconds within which the operations that a request starts must have ended. */
@@ -37,7 +37,7 @@ export function requestedDeadline(now: number): Date | null {
 export const deadlinePassed = (deadline: Date, cause?: unknown): DrvsError =>
   new DrvsError(
     'Timeout',
-    msg`It did not finish by its deadline, ${deadline.toISOString()}${cause instanceof Error ? `: ${cause.message}` : ''}`,
+    msg`It did not finish by its deadline, ${deadline.toISOString()}${cause instanceof Error ? msg`: ${messageOf(cause)}` : ''}`,
     {
       hint: 'See its log for what took so long; request it again with a later deadline, or without one.',
       cause,

@@ -2,7 +2,7 @@ import { type ExecFileException, execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { promisify } from 'node:util';
-import { AgentServices, DrvsError, type ErrorBody, type RpcContext, withBody } from '@drvs/contracts';
+import { AgentServices, DrvsError, type ErrorBody, msg, type RpcContext, withBody } from '@drvs/contracts';
 import { Semaphore } from '@drvs/drvmm-core/async';
 import type { CgroupTree } from '@drvs/dvos/host';
 import { commandInGroup, giveUpPrivileges, type Privileges } from '@drvs/dvos/host';
@@ -63,12 +63,12 @@ export class InstrumentService {
     if (module.length > MAX_MODULE_BYTES) {
       throw new DrvsError(
         'ProgramTooLarge',
-        `the program has ${module.length} bytes, more than ${MAX_MODULE_BYTES}`,
+        msg`the program has ${module.length} bytes, more than ${MAX_MODULE_BYTES}`,
         { hint: 'Build it without debugging information (wasm-strip, -s, -Oz).' },
       );
     }
     if (createHash('sha256').update(module).digest('hex') !== sha256) {
-      throw new DrvsError('InvalidInput', `the program's SHA-256 is not ${sha256}`, { field: 'sha256' });
+      throw new DrvsError('InvalidInput', msg`the program's SHA-256 is not ${sha256}`, { field: 'sha256' });
     }
     const cached = await this.settings.cache.get(sha256);
     if (cached) return cached;
@@ -82,7 +82,7 @@ export class InstrumentService {
     if (waiting >= this.limits.queuedPrograms || this.#heldBytes + module.length > this.limits.queuedBytes) {
       throw new DrvsError(
         'TooManyRequests',
-        `${waiting} programs are waiting to be instrumented on this node`,
+        msg`${waiting} programs are waiting to be instrumented on this node`,
         { hint: 'Try again in a minute.' },
       );
     }
@@ -149,21 +149,21 @@ function explainFailure(error: Failure, ranOutOfMemory: boolean, limits: typeof 
   if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
     return new DrvsError(
       'ProgramTooLarge',
-      `the instrumented program is larger than ${MAX_RESULT_BYTES} bytes`,
+      msg`the instrumented program is larger than ${MAX_RESULT_BYTES} bytes`,
     );
   // The loader could not be started.
   if (typeof error.code === 'string') return error;
   if (error.killed) {
     return new DrvsError(
       'Timeout',
-      `instrumenting the program timed out after ${limits.timeoutMs / 1_000} s`,
+      msg`instrumenting the program timed out after ${limits.timeoutMs / 1_000} s`,
       { hint: 'Build it smaller (-Oz), or try again when the node is less busy.' },
     );
   }
   if (ranOutOfMemory) {
     return new DrvsError(
       'ProgramTooLarge',
-      `instrumenting the program took more than ${limits.memoryMiB} MiB of memory`,
+      msg`instrumenting the program took more than ${limits.memoryMiB} MiB of memory`,
       { hint: 'Build it smaller (-Oz, fewer inlined functions).' },
     );
   }
@@ -179,7 +179,7 @@ function loaderError(text: string, exit: string): DrvsError {
   } catch {
     // Not an ErrorBody: it crashed.
   }
-  return new DrvsError('UnsupportedModule', `the loader exited with ${exit}: ${last.slice(0, 500)}`, {
+  return new DrvsError('UnsupportedModule', msg`the loader exited with ${exit}: ${last.slice(0, 500)}`, {
     hint: 'The program may be damaged or unusually nested. Build it again with fewer optimisations.',
   });
 }

@@ -1,7 +1,16 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerSpec, DrvsError, type SuspendParams, SuspendResult } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  DrvsError,
+  type Localizable,
+  messageOf,
+  msg,
+  reviveMessage,
+  type SuspendParams,
+  SuspendResult,
+} from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { bootId, isAlive, type ProcessIdentity, signal } from '@drvs/dvos/host';
 import { installedVersion } from '../version.js';
@@ -36,7 +45,7 @@ export interface Running extends Omit<Runtime, 'boot'> {
 
 interface Exit {
   /** Why the child has ended, once it has. */
-  reason: string | null;
+  reason: Localizable | null;
 }
 
 /** Launches, adopts and ends the host process of one container. When to do so is the supervisor's decision. */
@@ -154,7 +163,7 @@ export class ContainerProcess {
     const deadline = new Deadline(START_TIMEOUT_MS);
     for (;;) {
       aborted.throwIfAborted();
-      if (exit.reason !== null) throw new Error(exit.reason);
+      if (exit.reason !== null) throw notUp(exit.reason);
       const found = findContainers(this.store.folder.root);
       const wrapper = found.find(({ pid, role }) => role === 'wrapper' && pid === child.pid) ?? null;
       const inner = found.find(
@@ -183,11 +192,11 @@ export class ContainerProcess {
   /** Opens the control socket and waits until the container says that it is up. */
   async #connect(running: Running, aborted: AbortSignal): Promise<void> {
     const deadline = new Deadline(START_TIMEOUT_MS);
-    let reason = 'it has not opened its control socket';
+    let reason: Localizable = 'it has not opened its control socket';
     let pauseMs = POLL_MS;
     while (!deadline.hasPassed) {
       aborted.throwIfAborted();
-      if (!isAlive(running.process)) throw new Error(await this.explainDeath(running, 0));
+      if (!isAlive(running.process)) throw notUp(await this.explainDeath(running, 0));
       try {
         if (!running.link || running.link.peer.isClosed) {
           running.link = await this.openLink(running);
@@ -199,14 +208,14 @@ export class ContainerProcess {
           group?.set({ cpuMilli: this.spec().limits.cpuMilli });
           return;
         }
-        reason = `it is still starting: ${running.status.detail}`;
+        reason = msg`it is still starting: ${reviveMessage(running.status.detail, running.status.detailText)}`;
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') reason = (error as Error).message;
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') reason = messageOf(error);
       }
       await sleep(pauseMs);
       pauseMs = Math.min(POLL_SLOW_MS, pauseMs * 1.5);
     }
-    throw new Error(`it was not up after ${START_TIMEOUT_MS / 1_000} s: ${reason}`);
+    throw notUp(msg`it was not up after ${START_TIMEOUT_MS / 1_000} s: ${reason}`);
   }
 
   async suspend(running: Running, params: SuspendParams): Promise<SuspendResult> {
@@ -295,26 +304,26 @@ export class ContainerProcess {
     this.store.setRuntime({ boot: bootId(), process, wrapper, uid, isolation, version, startedAt });
   }
 
-  async explainDeath(running: Running, memoryKills: number): Promise<string> {
+  async explainDeath(running: Running, memoryKills: number): Promise<Localizable> {
     // A child's exit event, which says more, is on its way.
     await poll(() => running.exit?.reason !== null, { timeoutMs: EXIT_EVENT_MS, intervalMs: POLL_MS });
     if (running.exit?.reason) return running.exit.reason;
     if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
-    return `the container exited${logTail(this.store.folder.log)}`;
+    return msg`the container exited${logTail(this.store.folder.log)}`;
   }
 
-  #explainExit(code: number | null, signalName: NodeJS.Signals | null, memoryKills: number): string {
+  #explainExit(code: number | null, signalName: NodeJS.Signals | null, memoryKills: number): Localizable {
     if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
-    const how = code === null ? `terminated by ${signalName}` : `exit ${code}`;
-    return `the container exited (${how})${logTail(this.store.folder.log)}`;
+    const how = code === null ? msg`terminated by ${signalName}` : msg`exit ${code}`;
+    return msg`the container exited (${how})${logTail(this.store.folder.log)}`;
   }
 
   #wasKilledForMemory(before: number): boolean {
     return (this.confinement.processGroup()?.usage().memoryKills ?? 0) > before;
   }
 
-  #memoryText(): string {
-    return `the kernel killed it for exceeding its ${this.spec().limits.memoryMiB} MiB of memory`;
+  #memoryText(): Localizable {
+    return msg`the kernel killed it for exceeding its ${this.spec().limits.memoryMiB} MiB of memory`;
   }
 
   openLink({ uid }: Running): Promise<ContainerLink> {
@@ -328,6 +337,8 @@ export class ContainerProcess {
     );
   }
 }
+
+const notUp = (reason: Localizable): DrvsError => new DrvsError('ContainerUnreachable', reason);
 
 const untilGone = (identity: ProcessIdentity, timeoutMs: number): Promise<boolean | undefined> =>
   poll(() => !isAlive(identity), { timeoutMs, intervalMs: POLL_MS });

@@ -7,6 +7,7 @@ import {
   containerName,
   DrvsError,
   hasTag,
+  messageOf,
   msg,
   type RpcContext,
   type SuspendParams,
@@ -298,7 +299,7 @@ export class ContainerSupervisor {
       await this.#updates.apply(running, this.#spec as ContainerSpec, place);
     } catch (error) {
       this.settings.log.warn({ drvm: this.drvmId, err: error }, 'newer spec not applied yet');
-      this.#watch.setState('degraded', msg`its newer spec cannot be applied: ${(error as Error).message}`);
+      this.#watch.setState('degraded', msg`its newer spec cannot be applied: ${messageOf(error)}`);
     }
   }
 

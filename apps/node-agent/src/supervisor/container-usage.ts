@@ -1,4 +1,4 @@
-import type { ContainerState } from '@drvs/contracts';
+import { type ContainerState, textFields } from '@drvs/contracts';
 import { readStat } from '@drvs/dvos/host';
 import { LoadMeter } from '../inventory/load-meter.js';
 import type { Confinement } from './confinement.js';
@@ -68,7 +68,8 @@ export class ContainerUsage {
     const { network } = status;
     return {
       ...status,
-      ...(failure !== null && status.state === 'running' && { state: 'degraded', detail: failure }),
+      ...(failure !== null &&
+        status.state === 'running' && { state: 'degraded', ...textFields('detail', failure) }),
       cpuMs: this.confinement.group()?.usage().cpuMs ?? status.cpuMs,
       network: {
         ...network,

@@ -4,6 +4,7 @@ import {
   type ContainerState,
   DrvsError,
   type Localizable,
+  messageOf,
   msg,
   reviveMessage,
 } from '@drvs/contracts';
@@ -112,7 +113,7 @@ export class ContainerWatch {
       if (abort.signal.aborted) return;
       // The loop handles what can fail; this is a defect of the agent. It must not take other DRVMs with it.
       this.settings.log.error({ drvm: this.store.drvmId, err: error }, 'container supervision failed');
-      this.setState('failed', msg`the agent failed: ${(error as Error).message}`);
+      this.setState('failed', msg`the agent failed: ${messageOf(error)}`);
       this.#settleWaiters(DrvsError.from(error));
       this.#loop = null;
     });
@@ -133,7 +134,7 @@ export class ContainerWatch {
     let isFirst = true;
     while (!aborted.aborted) {
       const beganAt = performance.now();
-      let end: string;
+      let end: Localizable;
       try {
         this.#adoption = isFirst ? this.process.adopt(aborted) : null;
         this.running = (await this.#adoption) ?? (await this.#launch(aborted));
@@ -141,7 +142,7 @@ export class ContainerWatch {
         end = await this.#monitor(this.running, aborted);
       } catch (error) {
         if (aborted.aborted) return;
-        end = (error as Error).message;
+        end = messageOf(error);
       }
       if (aborted.aborted) return;
       this.running?.link?.peer.close('the container has exited');
@@ -151,7 +152,7 @@ export class ContainerWatch {
       isFirst = false;
       const { delayMs, hasGivenUp } = this.policy.died(performance.now() - beganAt);
       const again = msg`restarting in ${Math.ceil(delayMs / 1_000)} s`;
-      this.settings.log.warn({ drvm: this.store.drvmId, end, delayMs }, 'container exited');
+      this.settings.log.warn({ drvm: this.store.drvmId, end: String(end), delayMs }, 'container exited');
       this.setState(
         hasGivenUp ? 'failed' : 'starting',
         hasGivenUp ? msg`${end}; too many failures, ${again}` : msg`${end}; ${again}`,
@@ -195,7 +196,7 @@ export class ContainerWatch {
   }
 
   /** Polls a container that is up. @returns why it ended. */
-  async #monitor(running: Running, aborted: AbortSignal): Promise<string> {
+  async #monitor(running: Running, aborted: AbortSignal): Promise<Localizable> {
     const place = this.store.place() as Place;
     const memoryKills = this.confinement.processGroup()?.usage().memoryKills ?? 0;
     let respondedAt = performance.now();
@@ -234,10 +235,10 @@ export class ContainerWatch {
         const idleMs = Math.min(silentMs, performance.now() - busyAt);
         if (idleMs > HUNG_AFTER_MS || silentMs > BUSY_HUNG_AFTER_MS) {
           await this.process.kill(running);
-          return `it did not respond for ${Math.round(silentMs / 1_000)} s (${(error as Error).message}) and was killed`;
+          return msg`it did not respond for ${Math.round(silentMs / 1_000)} s (${messageOf(error)}) and was killed`;
         }
         if (isAlive(running.process)) {
-          this.setState('degraded', msg`it is not responding: ${(error as Error).message}`);
+          this.setState('degraded', msg`it is not responding: ${messageOf(error)}`);
         }
       }
       trimLog(this.store.folder.log);

@@ -18,6 +18,7 @@ export const BackupsQuery = graphql(`
         isForeign
         state
         damage
+        damageText
       }
       pageInfo {
         hasNextPage

@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { Amounts, Timestamp } from './common.js';
+import type { SentText } from '../localizable/index.js';
+import { Amounts, LocalizableView, Timestamp } from './common.js';
 import { PLAN_KINDS } from './enumerations.js';
 
 export const PlanStepWhy = z
@@ -113,6 +114,7 @@ export type ClusterPlanStep = z.infer<typeof ClusterPlanStep>;
 export const PlanRejectionView = z.object({
   what: z.string(),
   reason: z.string(),
+  reasonText: LocalizableView.optional().describe('The reason, for translation'),
   rule: z.string().optional().describe('One of a fixed set of rules; absent when no rule is the cause'),
   when: z
     .enum(['not-now', 'never'])
@@ -187,7 +189,7 @@ export interface PlanOutcome {
   nodes: { node: string; change: 'closed' | 'opened' | 'off' | 'on' | 'removed' }[];
   skipped: { step: string; reason: string }[];
   /** What failed, and what was not begun because of a cancellation. */
-  notDone: { step: string; reason: string }[];
+  notDone: { step: string; reason: string; reasonText?: SentText }[];
   /** What the plan left where it is, and why. */
   stays: PlanRejectionView[];
   /** Caused by the steps that were carried out. */

@@ -1,5 +1,5 @@
 import { BlockList, createServer, isIPv6, type Server, type Socket } from 'node:net';
-import type { NetworkGrants } from '@drvs/contracts';
+import { type Localizable, msg, type NetworkGrants } from '@drvs/contracts';
 
 /** A port that another process has is asked for again so often. */
 const LISTEN_AGAIN_MS = 5_000;
@@ -23,7 +23,7 @@ export class PublishedPorts {
   }
 
   /** Ports that could not be had. */
-  get troubles(): string[] {
+  get troubles(): Localizable[] {
     return [...this.#published.values()].flatMap(({ problem }) => (problem === null ? [] : [problem]));
   }
 
@@ -58,7 +58,7 @@ function listOf(ranges: readonly string[]): BlockList {
 
 /** A port of the node that leads to one of the DRVM. */
 class Published {
-  problem: string | null = null;
+  problem: Localizable | null = null;
   readonly #server: Server;
   #timer: NodeJS.Timeout | null = null;
 
@@ -74,8 +74,8 @@ class Published {
       this.problem = null;
     });
     this.#server.on('error', (error: NodeJS.ErrnoException) => {
-      const why = error.code === 'EADDRINUSE' ? 'another process is using it' : error.message;
-      this.problem = `port ${port} cannot be published on ${host}: ${why}`;
+      const why = error.code === 'EADDRINUSE' ? msg`another process is using it` : error.message;
+      this.problem = msg`port ${port} cannot be published on ${host}: ${why}`;
       if (!this.#server.listening) this.#timer = setTimeout(listen, LISTEN_AGAIN_MS).unref();
     });
     listen();

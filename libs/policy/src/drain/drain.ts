@@ -1,3 +1,4 @@
+import { joinMessages, type Localizable, msg, revive, type SentText } from '@drvs/contracts';
 import { canWait, type DrainMeasures, mayHoldTasks, parkSlice } from '../parking/park.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
@@ -58,7 +59,8 @@ function drain(input: PlanInput, nodeId: string, parking: DrainMeasures | undefi
     const stays = ledger.whyItStays(slice);
     if (stays === null) return moveAnyway(ledger, slice, policy, rank, because, 'move-slice', refused);
     const inside = ledger.processesIn[slice].map((process) => snapshot.processes[process]);
-    const more = stays === 'pinned-task' ? namePinned(inside) : `${FIRST[stays]}, then drain ${name} again`;
+    const more =
+      stays === 'pinned-task' ? namePinned(inside) : msg`${FIRST[stays]}, then drain ${name} again`;
     refused.add(sliceName(ledger, slice), stays, more);
     return [];
   });
@@ -82,12 +84,22 @@ function drain(input: PlanInput, nodeId: string, parking: DrainMeasures | undefi
 
 const MAX_TASKS_NAMED = 10;
 
-function namePinned(processes: readonly ProcessRecord[]): string {
+/** Lists the first tasks, each with the reason why it stays, and counts the rest. */
+export function listTasks<Task extends { pid: number }>(
+  tasks: readonly Task[],
+  reasonOf: (task: Task) => SentText | undefined,
+): Localizable {
+  const named = tasks.slice(0, MAX_TASKS_NAMED).map((task) => {
+    const reason = reasonOf(task);
+    return reason ? msg`pid ${task.pid} (${revive(reason)})` : msg`pid ${task.pid}`;
+  });
+  const [list, rest] = [joinMessages(named, ', '), tasks.length - named.length];
+  return rest > 0 ? msg`${list} and ${rest} more` : list;
+}
+
+function namePinned(processes: readonly ProcessRecord[]): Localizable {
   const pinned = processes.filter(({ isPinned }) => isPinned);
-  const named = pinned
-    .slice(0, MAX_TASKS_NAMED)
-    .map(({ pid, pinnedBecause }) => `pid ${pid}${pinnedBecause ? ` (${pinnedBecause})` : ''}`);
-  return named.join(', ') + (pinned.length > named.length ? ` and ${pinned.length - named.length} more` : '');
+  return listTasks(pinned, ({ pinnedBecause }) => pinnedBecause);
 }
 
 /** What is to be done before a slice that stays can go. */

@@ -1,8 +1,9 @@
+import { msg } from '@drvs/contracts';
 import type { PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import { makeRoom, moveSlice } from '../plan/slice-step.js';
 import type { PlannerPolicy } from '../planner-policy.js';
-import { CLASS_COUNT, describeAmounts } from '../snapshot/amounts.js';
+import { amountsText, CLASS_COUNT } from '../snapshot/amounts.js';
 import { type Ledger, read } from '../snapshot/ledger.js';
 import { sliceName } from '../snapshot/order.js';
 import { explainNoTarget, findTarget, type TargetWish } from '../snapshot/target.js';
@@ -62,10 +63,8 @@ export function moveAnyway(
     if (parts !== null) return moveInParts(ledger, slice, parts, policy, because, action);
     if (woken === null) {
       const { rule, words, counts } = explainNoTarget(ledger, slice, last);
-      const needed = describeAmounts(
-        ledger.snapshot.slices[slice]?.toStart ?? read(ledger.sliceFloor, slice),
-      );
-      rejections.add(sliceName(ledger, slice), rule, `${needed} needed; ${words}`, counts);
+      const needed = amountsText(ledger.snapshot.slices[slice]?.toStart ?? read(ledger.sliceFloor, slice));
+      rejections.add(sliceName(ledger, slice), rule, msg`${needed} needed; ${words}`, counts);
       return [];
     }
     steps.push(woken.step);

@@ -1,4 +1,4 @@
-import type { ParkingAction, ResourceAmounts } from '@drvs/contracts';
+import { type MessageDescriptor, type ParkingAction, type ResourceAmounts } from '@drvs/contracts';
 import type { RejectionRule, StepReason } from './reasons.js';
 
 export type PlanKind =
@@ -91,6 +91,7 @@ export interface Rejection {
   what: string;
   rule: RejectionRule;
   reason: string;
+  reasonText?: MessageDescriptor;
   /** `never`: no change of load makes it possible, only another cluster or another request does. */
   when: 'not-now' | 'never';
   data: Readonly<Record<string, string | number>>;

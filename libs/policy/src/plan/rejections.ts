@@ -1,3 +1,4 @@
+import { joinMessages, type Localizable, textFields } from '@drvs/contracts';
 import type { Rejection } from './plan.js';
 import { type RejectionRule, wordsFor } from './reasons.js';
 
@@ -19,12 +20,18 @@ export class Rejections {
   readonly #list: Rejection[] = [];
   readonly #counts = new Map<RejectionRule, number>();
 
-  add(what: string, rule: RejectionRule, more = '', data: Rejection['data'] = {}): void {
+  add(what: string, rule: RejectionRule, more: Localizable = '', data: Rejection['data'] = {}): void {
     const count = (this.#counts.get(rule) ?? 0) + 1;
     this.#counts.set(rule, count);
     if (count > LISTED_PER_RULE) return;
-    const reason = more === '' ? wordsFor(rule) : `${wordsFor(rule)}: ${more}`;
-    this.#list.push({ what, rule, reason, when: NEVER.has(rule) ? 'never' : 'not-now', data });
+    const reason = more === '' ? wordsFor(rule) : joinMessages([wordsFor(rule), more], ': ');
+    this.#list.push({
+      what,
+      rule,
+      ...textFields('reason', reason),
+      when: NEVER.has(rule) ? 'never' : 'not-now',
+      data,
+    });
   }
 
   /** Adds all that another collection holds. */

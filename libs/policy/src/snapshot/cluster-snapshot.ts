@@ -1,4 +1,4 @@
-import { type CpuProfile, type PauseCost, type ResourceAmounts } from '@drvs/contracts';
+import { type CpuProfile, type PauseCost, type ResourceAmounts, type SentText } from '@drvs/contracts';
 
 /**
  * The cluster as the planners see it: plain values, no references between them, so that a snapshot can be stored,
@@ -142,7 +142,7 @@ export interface ProcessRecord {
   /** It stays on its node: it holds a device there, or its DVOS has no migration. */
   isPinned: boolean;
   /** Why its DVOS cannot save it, where that is what pins it. */
-  pinnedBecause?: string;
+  pinnedBecause?: SentText;
   movedAtMs: number | null;
 }
 

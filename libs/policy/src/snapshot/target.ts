@@ -1,4 +1,4 @@
-import { RESOURCE_CLASSES } from '@drvs/contracts';
+import { joinMessages, type Localizable, msg, RESOURCE_CLASSES } from '@drvs/contracts';
 import type { RejectionRule } from '../plan/reasons.js';
 import { CLASS_COUNT, CPU } from './amounts.js';
 import type { Ledger } from './ledger.js';
@@ -50,7 +50,7 @@ export interface NoTarget {
   /** The rule that keeps most nodes from it, those that can change before those that cannot. */
   rule: RejectionRule;
   /** On how many nodes each rule failed, in words and by name. */
-  words: string;
+  words: Localizable;
   counts: Record<string, number>;
 }
 
@@ -69,8 +69,11 @@ export function explainNoTarget(ledger: Ledger, slice: number, wish: TargetWish)
     rule: (passing ?? sorted[0])?.[0] ?? 'no-room',
     words:
       sorted.length === 0
-        ? 'there is no other node'
-        : sorted.map(([rule, count]) => `${rule} on ${count} node${count === 1 ? '' : 's'}`).join(', '),
+        ? msg`there is no other node`
+        : joinMessages(
+            sorted.map(([rule, count]) => msg`${rule} on ${count} node${count === 1 ? '' : 's'}`),
+            ', ',
+          ),
     counts: Object.fromEntries(sorted),
   };
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { BinaryWriter } from './binary.js';
 import { type CompileCost, estimateCompileCost } from './compile-cost.js';
 import { DRVS_MODULE, knownImport, MEMORY_GROW, SAFEPOINT } from './imports.js';
@@ -69,7 +69,7 @@ function transform(bytes: Uint8Array): Uint8Array {
     if (error instanceof DrvsError || error instanceof UnsupportedInstruction) throw refusal(error);
     const reason = error instanceof Error ? error.message : String(error);
     throw unsupported(
-      `The program could not be instrumented: ${reason.split('\n')[0]}`,
+      msg`The program could not be instrumented: ${reason.split('\n')[0]}`,
       'Its code is too deeply nested or uses a feature beyond WebAssembly 2.0; compile with -Os and without extensions.',
     );
   }
@@ -77,16 +77,16 @@ function transform(bytes: Uint8Array): Uint8Array {
 
 function checkedCost(code: Uint8Array, importedFunctions: number): CompileCost {
   const cost = estimateCompileCost(code);
-  const check = (what: string, bytes: number, limitMiB: number): void => {
+  const check = (what: Localizable, bytes: number, limitMiB: number): void => {
     if (bytes <= limitMiB * MIB) return;
     throw unsupported(
-      `Compiling ${what} would need about ${Math.ceil(bytes / MIB)} MiB; the limit is ${limitMiB} MiB`,
+      msg`Compiling ${what} would need about ${Math.ceil(bytes / MIB)} MiB; the limit is ${limitMiB} MiB`,
       'Split functions that have very many local variables and branches, or compile with optimization (-Os).',
     );
   };
   for (const { index, baselineBytes } of cost.expensive)
-    check(`function ${importedFunctions + index}`, baselineBytes, MAX_BASELINE_MIB);
-  check('the program', cost.residentBytes, MAX_RESIDENT_MIB);
+    check(msg`function ${importedFunctions + index}`, baselineBytes, MAX_BASELINE_MIB);
+  check(msg`the program`, cost.residentBytes, MAX_RESIDENT_MIB);
   return cost;
 }
 

@@ -29,7 +29,7 @@ export function validate(bytes: Uint8Array): ValidatedModule {
   checkHeader(bytes);
   if (bytes.length > MAXIMUM_MODULE_BYTES)
     throw unsupported(
-      `The program has ${bytes.length} bytes; at most ${MAXIMUM_MODULE_BYTES} are allowed`,
+      msg`The program has ${bytes.length} bytes; at most ${MAXIMUM_MODULE_BYTES} are allowed`,
       'Compile for size (-Os) and leave out debugging information (wasm-strip, or -s).',
     );
   let parsed: ParsedModule;
@@ -47,22 +47,25 @@ export function validate(bytes: Uint8Array): ValidatedModule {
   return { parsed, imports };
 }
 
-export const unsupported = (message: string, hint: string, details?: Record<string, unknown>): DrvsError =>
-  new DrvsError('UnsupportedModule', message, { hint, details });
+export const unsupported = (
+  message: Localizable,
+  hint: string,
+  details?: Record<string, unknown>,
+): DrvsError => new DrvsError('UnsupportedModule', message, { hint, details });
 
 /** Turns errors of the reader and the decoder into errors for the user. */
 export function refusal(error: unknown): DrvsError {
   if (error instanceof DrvsError) return error;
   if (error instanceof UnsupportedInstruction)
     return unsupported(
-      `The program uses ${error.feature}, which DRVS cannot move between nodes`,
+      msg`The program uses ${error.feature}, which DRVS cannot move between nodes`,
       error.remedy,
     );
-  if (error instanceof MalformedModule) return damaged(error.message);
+  if (error instanceof MalformedModule) return damaged(error.text);
   return DrvsError.from(error);
 }
 
-const damaged = (reason: string): DrvsError =>
+const damaged = (reason: Localizable): DrvsError =>
   new DrvsError(
     'NotWebAssembly',
     msg`The file begins like a WebAssembly module but is not a valid one: ${reason}`,
@@ -77,11 +80,11 @@ function checkHeader(bytes: Uint8Array): void {
     throw new DrvsError('NotWebAssembly', msg`The program is not a WebAssembly module: ${describe(bytes)}`, {
       hint: TARGET_HINT,
     });
-  if (bytes.length < 8) throw damaged(`it has only ${bytes.length} bytes`);
+  if (bytes.length < 8) throw damaged(msg`it has only ${bytes.length} bytes`);
   if (bytes[4] === 0x0d && bytes[6] === 1)
     throw unsupported('The program is a WebAssembly component; DRVS runs core modules', TARGET_HINT);
   if (bytes[4] !== 1 || bytes[5] !== 0 || bytes[6] !== 0 || bytes[7] !== 0)
-    throw damaged(`its version is ${bytes[4]}, and only version 1 is known`);
+    throw damaged(msg`its version is ${bytes[4]}, and only version 1 is known`);
 }
 
 function describe(bytes: Uint8Array): Localizable {
@@ -108,26 +111,26 @@ function checkValid(bytes: Uint8Array): void {
 function checkSizes(parsed: ParsedModule): void {
   if (parsed.functions.length > MAXIMUM_FUNCTIONS)
     throw unsupported(
-      `The program has ${parsed.functions.length} functions; at most ${MAXIMUM_FUNCTIONS} are allowed`,
+      msg`The program has ${parsed.functions.length} functions; at most ${MAXIMUM_FUNCTIONS} are allowed`,
       'Compile for size (-Os) and let the linker drop what is not used (--gc-sections).',
     );
   // Each takes some 30 bytes in every process, beside its memory.
   const entries = parsed.tables.reduce((sum, { size }) => sum + size, 0);
   if (entries > MAXIMUM_FUNCTIONS)
     throw unsupported(
-      `The program's tables have ${entries} entries; at most ${MAXIMUM_FUNCTIONS} are allowed`,
+      msg`The program's tables have ${entries} entries; at most ${MAXIMUM_FUNCTIONS} are allowed`,
       'Let the linker choose the size of the table: one entry for each function whose address is taken.',
     );
   for (const [i, { start, end, localCount: locals }] of parsed.bodies.entries()) {
     const index = i + parsed.importedFunctions.length;
     if (end - start > MAXIMUM_FUNCTION_BYTES)
       throw unsupported(
-        `Function ${index} has ${end - start} bytes; at most ${MAXIMUM_FUNCTION_BYTES} are allowed`,
+        msg`Function ${index} has ${end - start} bytes; at most ${MAXIMUM_FUNCTION_BYTES} are allowed`,
         'Split the function, or compile with less inlining (-Os).',
       );
     if (locals > MAXIMUM_LOCALS)
       throw unsupported(
-        `Function ${index} has ${locals} local variables; at most ${MAXIMUM_LOCALS} are allowed`,
+        msg`Function ${index} has ${locals} local variables; at most ${MAXIMUM_LOCALS} are allowed`,
         'Split the function, or compile it with optimisation (-Os).',
       );
   }
@@ -138,23 +141,23 @@ function checkImports(parsed: ParsedModule): KnownImport[] {
     const { module, name, kind } = asked;
     if (kind === external.memory)
       throw unsupported(
-        `The program imports its memory (${module}.${name})`,
+        msg`The program imports its memory (${module}.${name})`,
         'Link without --import-memory.',
       );
     if (kind !== external.function)
       throw unsupported(
-        `The program imports ${module}.${name}, which is not a function`,
+        msg`The program imports ${module}.${name}, which is not a function`,
         'Link it statically, as a program and not as a library.',
       );
     const known = knownImport(module, name);
     if (known === undefined) throw unknownImport(module, name);
     const type = parsed.types[asked.type];
-    if (type === undefined) throw damaged(`import ${module}.${name} has no type`);
+    if (type === undefined) throw damaged(msg`import ${module}.${name} has no type`);
     const expected = spell(known.parameters, known.results);
     const actual = spellType(type);
     if (expected !== actual)
       throw unsupported(
-        `The program imports ${module}.${name} as ${actual}; it is ${expected}`,
+        msg`The program imports ${module}.${name} as ${actual}; it is ${expected}`,
         'Correct the declaration of the function in the program.',
       );
     return known;
@@ -165,7 +168,7 @@ function unknownImport(module: string, name: string): DrvsError {
   const isKnownModule = (IMPORT_MODULES as readonly string[]).includes(module);
   if (isKnownModule)
     return unsupported(
-      `The program imports ${module}.${name}, which does not exist`,
+      msg`The program imports ${module}.${name}, which does not exist`,
       'See docs/webassembly/programs.md for the available calls.',
       { module, name },
     );
@@ -182,7 +185,7 @@ function unknownImport(module: string, name: string): DrvsError {
               ? 'A function was declared and never defined, or the program was made for a web page; link it for WASI (AssemblyScript: --use abort=).'
               : TARGET_HINT;
   return unsupported(
-    `The program imports ${module}.${name}; only ${IMPORT_MODULES[0]} and dvos can be imported`,
+    msg`The program imports ${module}.${name}; only ${IMPORT_MODULES[0]} and dvos can be imported`,
     hint,
     { module, name },
   );
@@ -201,7 +204,7 @@ function checkMemory(parsed: ParsedModule): void {
   if (memory === undefined)
     throw unsupported('The program has no memory', 'Link it as a WASI program, which defines one memory.');
   if (parsed.memories.length > 1)
-    throw unsupported(`The program has ${parsed.memories.length} memories; one is supported`, TARGET_HINT);
+    throw unsupported(msg`The program has ${parsed.memories.length} memories; one is supported`, TARGET_HINT);
   if ((memory.flags & 2) !== 0)
     throw unsupported(
       'The program uses a memory shared between threads',
@@ -228,14 +231,14 @@ function checkExports(parsed: ParsedModule): void {
     const { name, kind } = exported;
     if (name.startsWith('drvs.'))
       throw unsupported(
-        `The program exports "${name}", a name reserved by DRVS`,
+        msg`The program exports "${name}", a name reserved by DRVS`,
         'Give the export another name.',
       );
     if (name === 'memory' && kind !== external.memory)
       throw unsupported('The program exports something else under the name "memory"', 'Rename that export.');
     if (exportsImport(exported))
       throw unsupported(
-        `The program exports the imported function "${name}"`,
+        msg`The program exports the imported function "${name}"`,
         'Export a function of its own.',
       );
   }
@@ -245,7 +248,7 @@ function checkGlobals(parsed: ParsedModule): void {
   for (const [index, { type, isMutable }] of parsed.globals.entries())
     if (isMutable && type === 0x7b)
       throw unsupported(
-        `The program has a variable global of type v128 (global ${index})`,
+        msg`The program has a variable global of type v128 (global ${index})`,
         'Keep SIMD values in memory or in local variables.',
       );
 }

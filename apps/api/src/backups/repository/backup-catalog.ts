@@ -1,5 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type ArchiveBatch, type BackupView, DrvsError, msg } from '@drvs/contracts';
+import {
+  type ArchiveBatch,
+  type BackupView,
+  DrvsError,
+  descriptorOf,
+  type Localizable,
+  messageOf,
+  msg,
+  reviveMessage,
+} from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { BACKUP_KINDS } from '../../drvms/lifecycle/backup-work.js';
 import type { Backup, BackupState, Prisma } from '../../gen/client.js';
@@ -38,6 +47,7 @@ export function backupViewOf({
   manifest,
   verifiedAt,
   damage,
+  damageText,
 }: Backup): BackupView {
   const { createdAt, files, bytes, isScheduled, keptUntil, replacedBy, snapshot, incremental } =
     Manifest.parse(manifest);
@@ -59,6 +69,7 @@ export function backupViewOf({
     state: damage !== null ? 'damaged' : verifiedAt === null ? 'unverified' : 'verified',
     verifiedAt: verifiedAt?.toISOString() ?? null,
     damage,
+    damageText: damage === null ? undefined : descriptorOf(reviveMessage(damage, damageText)),
     resticSnapshot: snapshot,
   };
 }
@@ -249,10 +260,10 @@ export class BackupCatalog {
     await this.#record([id], null);
   }
 
-  async #record(ids: string[], damage: string | null): Promise<void> {
+  async #record(ids: string[], damage: Localizable | null): Promise<void> {
     await this.database.unrestricted.backup.updateMany({
       where: { id: { in: ids } },
-      data: { verifiedAt: new Date(), damage },
+      data: { verifiedAt: new Date(), damage: damage && String(damage), damageText: damage ?? '' },
     });
   }
 
@@ -270,7 +281,7 @@ export class BackupCatalog {
     // Readers take no lock, so a prune may have repacked the data under the first attempt.
     const error = (await attempt()) && (await attempt());
     if (error === null) return;
-    const damage = error.message;
+    const damage = messageOf(error);
     const sharing =
       error instanceof UnreadableSnapshot
         ? (await this.manifests({ drvmId: drvm?.id })).filter((each) => isDataOf(each, error.snapshot))

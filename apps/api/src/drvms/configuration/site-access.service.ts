@@ -1,8 +1,9 @@
-import type { Page } from '@drvs/contracts';
 import {
   DrvsError,
+  messageOf,
   msg,
   NodeInventory,
+  type Page,
   SiteAccess,
   type SiteAccessView,
   siteFolderPath,
@@ -105,7 +106,7 @@ export class SiteAccessService {
       const response = await agent
         ?.call('node.checkFolders', { folders }, { timeoutMs: CHECK_TIMEOUT_MS })
         .catch((cause: Error) => {
-          throw new DrvsError('StateConflict', msg`${name}: ${cause.message}`, {
+          throw new DrvsError('StateConflict', msg`${name}: ${messageOf(cause)}`, {
             field: 'folders',
             hint: 'Name the real path of a folder that every node has, and that every user may read.',
             cause,

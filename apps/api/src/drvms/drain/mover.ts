@@ -7,6 +7,7 @@ import {
   type MigrationResult,
   msg,
   type ProcessRow,
+  reviveMessage,
 } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -41,6 +42,9 @@ export type Move = {
 };
 type Outcome = MigrationResult | { skipped: Localizable };
 export type StuckProcess = ProcessRow & { error: DrvsError };
+
+export const whyStuck = ({ pinned, pinnedText, error }: StuckProcess): Localizable =>
+  pinned ? reviveMessage(pinned, pinnedText) : error.texts.message;
 
 /**
  * Requests every migration of the API from the DRVM's primary. It waits, for `withinMs` per process, while a node is

@@ -12,8 +12,10 @@ import {
   compareReleases,
   DrvsError,
   type JobDrainPlan,
+  type Localizable,
   msg,
   type ProcessRow,
+  reviveMessage,
   textFields,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -22,7 +24,7 @@ import { primarySliceOf } from '../model/primary-slice.js';
 import { isHeard } from '../pool/pool-failover.js';
 import { isEvicted, type SpecifiedDrvm } from '../specs/container-spec.js';
 import { DrvmAccess, type MoveOptions, type Slices } from './drvm-access.js';
-import { Mover } from './mover.js';
+import { Mover, whyStuck } from './mover.js';
 import { RoomClaims } from './room-claims.js';
 import { addMoves, NOTHING_MOVED, type SliceMove } from './slice-move.js';
 import { roomsOf, spreadProcesses } from './spread-processes.js';
@@ -54,7 +56,7 @@ export interface Emptying {
 
 /** Why a task did not leave. */
 interface Refusal {
-  reason: string;
+  reason: Localizable;
   /** Set if its move has failed, unless it is pinned. */
   error?: DrvsError;
 }
@@ -179,7 +181,10 @@ export class SliceEmptier {
       const here = new Set(leaving.map(({ pid }) => pid));
       return new Map(moves.filter(({ pid }) => here.has(pid)).map(({ pid, to }) => [pid, to]));
     };
-    const refusals: Round['refusals'] = plan.waits.map(({ pid, reason }) => [pid, { reason }]);
+    const refusals: Round['refusals'] = plan.waits.map(({ pid, reason, reasonText }) => [
+      pid,
+      { reason: reviveMessage(reason, reasonText) },
+    ]);
     const savedJobs: number[] = [];
     return this.claims.during(drvmId, { key: options.key, closed: [node], arrivals }, async () => {
       for (const save of plan.saves) {
@@ -213,9 +218,9 @@ export class SliceEmptier {
       moved,
       savedJobs: [],
       hasFailedMove: stuck.length > 0,
-      refusals: stuck.map(({ pid, pinned, error }) => [
-        pid,
-        pinned ? { reason: pinned } : { reason: error.message, error },
+      refusals: stuck.map((row) => [
+        row.pid,
+        { reason: whyStuck(row), error: row.pinned ? undefined : row.error },
       ]),
     };
   }
@@ -225,7 +230,7 @@ export class SliceEmptier {
     { drvmId, node }: Emptying,
     { job, user }: JobDrainPlan['saves'][number],
     options: MoveOptions,
-  ): Promise<string | undefined> {
+  ): Promise<Localizable | undefined> {
     options.log?.(msg`saving job ${job} of ${user}`);
     const { nodeId } = primarySliceOf(await this.access.drvm(drvmId));
     try {
@@ -239,10 +244,10 @@ export class SliceEmptier {
       return undefined;
     } catch (error) {
       options.signal.throwIfAborted();
-      const { code, message, texts } = DrvsError.from(error);
+      const { code, texts } = DrvsError.from(error);
       if (TRANSIENT_ERRORS.has(code)) throw error;
       options.log?.(texts.message);
-      return message;
+      return texts.message;
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import { type Localizable, type ResourceAmounts } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** What has left a slice. */
@@ -11,6 +11,7 @@ export const SliceMove = z.object({
   home: z.boolean(),
   /** Names the tasks that could not leave. Their slice stays, less the part that went with the others. */
   stayed: z.string().optional(),
+  stayedText: z.custom<Localizable>().optional(),
   part: z
     .object({
       guaranteed: z.custom<ResourceAmounts>(),

@@ -1,5 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, msg, type ProcessRow } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type Localizable,
+  msg,
+  type ProcessRow,
+  reviveMessage,
+} from '@drvs/contracts';
 import type { Slices } from '../drain/drvm-access.js';
 import { between, type Mover } from '../drain/mover.js';
 import { type Emptied, MAX_ROUNDS, ROUND_PAUSE_MS, type SliceEmptier } from '../drain/slice-emptier.js';
@@ -59,7 +66,7 @@ export class SliceDrain {
         forcedTo: (drvm) => this.#targets(drvm, source, successorIdOf(record.details)),
         beforeRound: async (left, round) => {
           const pinned = left.find((row) => row.pinned !== undefined);
-          if (pinned) throw cannotLeave(pinned, pinned.pinned!);
+          if (pinned) throw cannotLeave(pinned, reviveMessage(pinned.pinned!, pinned.pinnedText));
           if (round > 1) await this.#close(record, sliceId, options);
         },
         afterRound: (moved) => this.#noteMoved(record, moved),
@@ -180,7 +187,7 @@ const receiversOf = (drvm: SpecifiedDrvm, sourceId: string): Slices =>
       slice.id !== sourceId && !slice.leaving && slice.certificate !== null && !isEvicted(drvm, slice),
   );
 
-const cannotLeave = ({ pid, node }: ProcessRow, reason: string): DrvsError =>
+const cannotLeave = ({ pid, node }: ProcessRow, reason: Localizable): DrvsError =>
   new DrvsError('MigrationFailed', msg`process ${pid} cannot leave ${node}: ${reason}`, {
     hint: 'Remove the cause, or try again later. A task can also be stopped with `drvs kill`.',
   });

@@ -1,4 +1,4 @@
-import type { DiagnosisView, Finding } from '@drvs/contracts';
+import { type DiagnosisView, type Finding, messageOf } from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -90,7 +90,7 @@ export class DiagnosisService {
       const peers = [...members.slice(at + 1), ...members.slice(0, Math.max(0, at))].slice(0, PEERS_TRIED);
       const verdicts = await this.links.reach(node.id, node.name).then(
         (agent) => checkNode(node, agent, () => checkPorts(agent, peers, this.links), this.config.version),
-        (error: Error) => agentIsDown(node.name, error.message),
+        (error: Error) => agentIsDown(node.name, messageOf(error)),
       );
       found.set(node, findingsOf(node.name, verdicts));
     });

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { msg } from '@drvs/contracts';
+import { messageOf, msg } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { addressOf } from '../../cluster/agents/member-address.js';
@@ -32,7 +32,7 @@ export async function checkPorts(
     return warning(msg`it does not reach ${someOf(silent)} by UDP, which linux DRVMs need`, REMEDY);
   } catch (error) {
     // An older or unresponsive agent has a finding of its own.
-    return ok(msg`${reached}; UDP was not tried: ${(error as Error).message}`);
+    return ok(msg`${reached}; UDP was not tried: ${messageOf(error)}`);
   }
 }
 

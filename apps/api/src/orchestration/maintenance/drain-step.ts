@@ -1,10 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, msg, type PlanOutcome } from '@drvs/contracts';
+import { DrvsError, joinMessages, type Localizable, msg, type PlanOutcome } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js';
 import { DrainsService } from '../plans/drains.service.js';
+import { nameStay, reasonIn } from '../plans/stay-texts.js';
 import { DrainWaits } from './drain-waits.js';
 import { type MaintenanceStep } from './maintenance-steps.js';
 import { type MaintainedNode, measuresOf } from './maintenance-work.js';
@@ -82,8 +83,8 @@ export class DrainStep {
       if (!isTransient || deadline.hasPassed) {
         const blockers = await this.#blockersAfter(child, node, context);
         if (blockers?.length === 0 && ++rechecks <= MAX_RECHECKS) continue;
-        const left = blockers?.length ? blockers : stays.map(({ what, reason }) => `${what} (${reason})`);
-        throw notEmpty(node, context, left.join(', '), stays);
+        const left = blockers?.length ? blockers : stays.map(nameStay);
+        throw notEmpty(node, context, joinMessages(left, ', '), stays);
       }
       context.log(
         msg`${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
@@ -115,7 +116,7 @@ export class DrainStep {
     attempt: Child,
     node: MaintainedNode,
     context: OperationContext,
-  ): Promise<string[] | null> {
+  ): Promise<Localizable[] | null> {
     const hasTried = outcomeIn(attempt).parked?.some(
       ({ action }) => action === 'save' || action === 'suspend',
     );
@@ -158,13 +159,10 @@ export class DrainStep {
         throw notDone(`${node.name} could not be drained`, child);
       await this.waits.requireCordoned(node);
       const { stays, notDone: failed } = outcomeIn(child);
-      const summary = [
-        ...stays.map(({ what, reason }) => `${what} (${reason})`),
-        ...failed.map(({ reason }) => reason),
-      ].join(', ');
+      const summary = joinMessages([...stays.map(nameStay), ...failed.map(reasonIn)], ', ');
       if (Date.now() < untilMs) {
-        if (summary !== logged) log(msg`waits for ${summary}`);
-        logged = summary;
+        if (String(summary) !== logged) log(msg`waits for ${summary}`);
+        logged = String(summary);
         await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
         // A slice that was busy, or a move that failed, shows in no check.
         const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
@@ -189,7 +187,7 @@ export class DrainStep {
       mayRequeue = false;
       if (requeued.length > 0) untilMs = Date.now() + REQUEUE_MS;
       else if (upgrade) return { output: childOutput(child) };
-      else throw notEmpty(node, context, blockers?.join(', ') || summary, stays);
+      else throw notEmpty(node, context, joinMessages(blockers ?? [], ', ') || summary, stays);
     }
   }
 }
@@ -197,7 +195,7 @@ export class DrainStep {
 const notEmpty = (
   node: MaintainedNode,
   context: OperationContext,
-  summary: string,
+  summary: Localizable,
   stays: PlanOutcome['stays'],
 ): DrvsError =>
   new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {

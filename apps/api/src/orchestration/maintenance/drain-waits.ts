@@ -3,9 +3,11 @@ import {
   capabilitiesOf,
   type DrainPreviewView,
   DrvsError,
+  joinMessages,
   type Localizable,
   messageOf,
   msg,
+  reviveMessage,
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { DrainMeasures } from '@drvs/policy';
@@ -20,7 +22,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import type { PreviewOptions } from '../plans/drain-preview.js';
 import { DrainPreviewService } from '../plans/drain-preview.service.js';
-import { nameTasks } from '../plans/task-moves.js';
+import { nameTasks, nameWith, reasonIn } from '../plans/stay-texts.js';
 import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
 
 /** A check reads every task on the node, so the pause between two grows with the wait. */
@@ -145,11 +147,11 @@ export class DrainWaits {
   }
 
   /** What would stay on the node in spite of these measures. Null if they apply to nothing there. */
-  async blockersOf(node: MaintainedNode, measures: DrainMeasures): Promise<string[] | null> {
+  async blockersOf(node: MaintainedNode, measures: DrainMeasures): Promise<Localizable[] | null> {
     if (!measures.saveJobs && !measures.suspend) return null;
     if (!(await this.#runningOn(node)).some(({ dvos }) => capabilitiesOf(dvos).pooledFiles)) return null;
     const staying = (await this.observe(node, measures))?.drvms.filter(({ stays }) => stays);
-    return staying?.map((drvm) => `${drvm.name}@${node.name} (${obstaclesOf(drvm)})`) ?? null;
+    return staying?.map((drvm) => nameWith(`${drvm.name}@${node.name}`, obstaclesOf(drvm))) ?? null;
   }
 
   /** Whether the node could be emptied once its jobs are requeued. */
@@ -191,9 +193,12 @@ export class DrainWaits {
   }
 }
 
-function obstaclesOf({ tasks, reasons }: Staying): string {
+function obstaclesOf({ tasks, reasons }: Staying): Localizable {
   const stuck = tasks.filter(({ obstacle }) => obstacle !== null);
-  return nameTasks(stuck, ({ obstacle }) => obstacle!) || reasons.map(({ reason }) => reason).join(', ');
+  return (
+    nameTasks(stuck, ({ obstacle, obstacleText }) => reviveMessage(obstacle!, obstacleText)) ||
+    joinMessages(reasons.map(reasonIn), ', ')
+  );
 }
 
 /** A reason may name files, so only a task's own person gets it. */

@@ -1,10 +1,12 @@
 import {
   type ClusterPlanStep,
   type ClusterPlanView,
+  msg,
   type Outage,
   type PlanRejectionView,
   RESOURCE_CLASSES,
   type ResourceAmounts,
+  textFields,
 } from '@drvs/contracts';
 import {
   adviceFor,
@@ -108,7 +110,7 @@ export function clusterPlan(
       ...plan.rejected.map(rejectionOf),
       ...[...seen.silent].map(([id, why]) => ({
         what: nameOf(seen.drvms, id),
-        reason: `its processes are not known: ${why}`,
+        ...textFields('reason', msg`its processes are not known: ${why}`),
         rule: 'busy',
         when: 'not-now' as const,
       })),
@@ -150,9 +152,9 @@ function outagesOf({ drvms }: Observation, step: ClusterPlanStep): Outage[] {
   return drvm ? outagesOfLeaving(drvm, { id: step.fromId, name: step.from }) : [];
 }
 
-function rejectionOf({ what, reason, rule, when }: Plan['rejected'][number]): PlanRejectionView {
+function rejectionOf({ what, reason, reasonText, rule, when }: Plan['rejected'][number]): PlanRejectionView {
   const advice = adviceFor(rule);
-  return { what, reason, rule, when, ...(advice === null ? {} : { advice }) };
+  return { what, reason, reasonText, rule, when, ...(advice === null ? {} : { advice }) };
 }
 
 function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[]): ClusterPlanStep {

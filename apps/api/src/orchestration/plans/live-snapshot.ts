@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { CDI_PREFIX, capabilitiesOf, NO_RESOURCES, type PauseCost } from '@drvs/contracts';
+import { CDI_PREFIX, capabilitiesOf, NO_RESOURCES, type PauseCost, reviveMessage } from '@drvs/contracts';
 import {
   type ClusterSnapshot,
   type DrvmRecord,
@@ -25,10 +25,10 @@ import { ceilingOf, heldOf } from '../../drvms/specs/container-spec.js';
 import type { Prisma, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
+import { commandWith } from './stay-texts.js';
 
 const MIB = 1_048_576;
 const GIB = 1 << 30;
-const MAX_COMMAND_LENGTH = 60;
 
 export const LIVE_NODE = {
   id: true,
@@ -112,7 +112,9 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         usedBytes,
         replicaGroup,
         isPinned: capabilitiesOf(dvos).migration === null || pinned !== undefined,
-        ...(pinned !== undefined && { pinnedBecause: `${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned}` }),
+        ...(pinned !== undefined && {
+          pinnedBecause: commandWith(command, reviveMessage(pinned, process.pinnedText)),
+        }),
         movedAtMs: movedAtMs.get(`${drvmId}/${pid}`) ?? null,
       };
     }),

@@ -1,5 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, includesAccess, type ProcessRow } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  includesAccess,
+  type Localizable,
+  messageOf,
+  type ProcessRow,
+} from '@drvs/contracts';
 import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -31,7 +38,7 @@ const SliceMovedByPlan = z.object({ drvmId: z.string(), toId: z.string(), pids: 
 
 export interface Observation extends LiveState {
   /** Why nothing is known of the processes of a DRVM that should run, by its id. */
-  silent: ReadonlyMap<string, string>;
+  silent: ReadonlyMap<string, Localizable>;
 }
 
 export function withoutPins(seen: Observation): Observation {
@@ -64,12 +71,12 @@ export class LiveStates {
     await delay(this.config.measureMs);
     const after = await this.#check(running.filter(({ id }) => !(before.get(id) instanceof DrvsError)));
     const processes = new Map<string, MeasuredProcess[]>();
-    const silent = new Map<string, string>();
+    const silent = new Map<string, Localizable>();
     for (const { id, dvos } of running) {
       const [first, second] = [before.get(id), after.get(id)];
       if (!first || !second || first instanceof DrvsError || second instanceof DrvsError) {
         const error = second instanceof DrvsError ? second : first;
-        silent.set(id, error instanceof DrvsError ? error.message : 'it did not respond');
+        silent.set(id, error instanceof DrvsError ? messageOf(error) : 'it did not respond');
         continue;
       }
       const reach = new Map(

@@ -1,4 +1,4 @@
-import { committedBytes, type ProcessRow } from '@drvs/contracts';
+import { committedBytes, type ProcessRow, type SentText } from '@drvs/contracts';
 
 export interface MeasuredProcess {
   pid: number;
@@ -12,6 +12,7 @@ export interface MeasuredProcess {
   usedBytes: number;
   command: string;
   pinned?: string;
+  pinnedText?: SentText;
   replicaGroup?: string;
 }
 
@@ -55,7 +56,7 @@ export function measuredLoad(
     }
     if (sum > reach) for (const { pid } of rows) wants.set(pid, (wants.get(pid)! * reach) / sum);
   }
-  return after.flatMap(({ pid, node, state, command, pinned, replicaGroup, ...memory }) =>
+  return after.flatMap(({ pid, node, state, command, pinned, pinnedText, replicaGroup, ...memory }) =>
     state === 'zombie'
       ? []
       : [
@@ -67,6 +68,7 @@ export function measuredLoad(
             usedBytes: memory.memoryBytes,
             command,
             pinned,
+            pinnedText,
             replicaGroup,
           },
         ],

@@ -1,11 +1,13 @@
 import {
   type ClusterPlanStep,
   DrvsError,
+  joinMessages,
   type Localizable,
   messageOf,
   msg,
   type OperationKind,
   type PlanOutcome,
+  reviveMessage,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
@@ -31,6 +33,7 @@ import { PlanParking } from './plan-parking.js';
 import { PlanSlices } from './plan-slices.js';
 import { type ApplyStep, DEADLINE_MS, planSteps } from './plan-steps.js';
 import { PlanWork, workOf } from './plan-work.js';
+import { nameStay, reasonIn } from './stay-texts.js';
 import { TaskMoves } from './task-moves.js';
 
 type Move = Extract<ClusterPlanStep, { action: 'migrate-process' }>;
@@ -251,7 +254,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       const first = failed[0]!;
       throw new DrvsError(
         'MigrationFailed',
-        msg`${failed.length} of ${work.work.length} steps could not be done; the first: ${first.name}: ${first.error}`,
+        msg`${failed.length} of ${work.work.length} steps could not be done; the first: ${reviveMessage(first.name, first.nameText)}: ${reviveMessage(first.error ?? '', first.errorText)}`,
         { hint: msg`See each with \`drvs op show ${operationId}\`; then plan again.` },
       );
     }
@@ -260,7 +263,10 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     if (work.kind !== 'drain' && stuck.length > 0) {
       throw new DrvsError(
         'MigrationFailed',
-        stuck.map(({ what, reason }) => `${what}: ${reason}`).join('; '),
+        joinMessages(
+          stuck.map((stay) => msg`${stay.what}: ${reasonIn(stay)}`),
+          '; ',
+        ),
         {
           hint: msg`See each with \`drvs op show ${operationId}\`; then plan again.`,
         },
@@ -269,7 +275,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     if (work.kind === 'drain') {
       outcome.stays = await this.#left(work, outcome);
       if (outcome.stays.length > 0) {
-        const summary = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
+        const summary = joinMessages(outcome.stays.map(nameStay), ', ');
         throw new DrvsError('NodeNotEmpty', msg`${work.node} is not empty: ${summary}`, {
           hint: msg`It stays cordoned. See what to change with \`drvs plan drain ${work.node}\`, or uncordon it with \`drvs node restore ${work.node}\`.`,
         });

@@ -1,4 +1,13 @@
-import { type Amounts, type ClusterPlanStep, MigrationResult, type PlanOutcome } from '@drvs/contracts';
+import {
+  type Amounts,
+  type ClusterPlanStep,
+  joinMessages,
+  MigrationResult,
+  msg,
+  type PlanOutcome,
+  reviveMessage,
+  textFields,
+} from '@drvs/contracts';
 import { adviceFor, wordsFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { OperationStep } from '../../gen/client.js';
@@ -29,7 +38,7 @@ const CHANGES: Partial<Record<ClusterPlanStep['action'], PlanOutcome['nodes'][nu
 /** What became of each step of a plan, from what the steps of its operation left behind. */
 export function outcomeOf(
   { plan, kind, node, work, rejected }: PlanWork,
-  rows: readonly Pick<OperationStep, 'position' | 'name' | 'state' | 'error' | 'output'>[],
+  rows: readonly Pick<OperationStep, 'position' | 'name' | 'state' | 'error' | 'errorText' | 'output'>[],
 ): PlanOutcome {
   const outcome: PlanOutcome = {
     plan,
@@ -43,12 +52,15 @@ export function outcomeOf(
     notDone: [],
     stays: [...rejected],
   };
-  for (const { position, name, state, error, output } of rows) {
+  for (const { position, name, state, error, errorText, output } of rows) {
     const step = work[position] && workStepOf(work[position]);
     if (!step) continue;
     if (state === 'skipped') outcome.skipped.push({ step: name, reason: error ?? '' });
     else if (state !== 'succeeded') {
-      outcome.notDone.push({ step: name, reason: error ?? 'it was not started' });
+      outcome.notDone.push({
+        step: name,
+        ...textFields('reason', reviveMessage(error ?? 'it was not started', errorText)),
+      });
     } else if (step.action === 'parking') noteParking(outcome, step, output);
     else note(outcome, step, output);
   }
@@ -65,12 +77,18 @@ function note(outcome: PlanOutcome, step: ClusterPlanStep, output: unknown): voi
   }
   const slice = MovedSlice.safeParse(output);
   if (slice.success) {
-    const { drvm, from, to, processes, bytes, pauseMs, home, stayed } = slice.data;
+    const { drvm, from, to, processes, bytes, pauseMs, home, stayed, stayedText } = slice.data;
     outcome.slices.push({ drvm, from, to, processes, bytes, pauseMs, home });
     if (stayed !== undefined) {
       const [rule, what] = ['pinned-task' as const, `${drvm}@${from}`];
-      const reason = `${wordsFor(rule)}: ${stayed}`;
-      outcome.stays.push({ what, rule, reason, when: 'not-now', advice: adviceFor(rule)! });
+      const reason = joinMessages([wordsFor(rule), reviveMessage(stayed, stayedText)], ': ');
+      outcome.stays.push({
+        what,
+        rule,
+        ...textFields('reason', reason),
+        when: 'not-now',
+        advice: adviceFor(rule)!,
+      });
     }
   }
   if (step.outages && slice.data?.stayed === undefined)
@@ -84,16 +102,17 @@ function noteParking(
   { drvm, node, parking, outages }: ParkingStep,
   output: unknown,
 ): void {
-  const { stayed, ...done } = ParkingOutput.parse(output ?? {});
+  const { stayed, stayedText, ...done } = ParkingOutput.parse(output ?? {});
   const isDone = stayed === undefined;
   outcome.parked = [...(outcome.parked ?? []), { drvm, node, action: parking, isDone, ...done }];
   if (isDone && outages) outcome.outages = [...(outcome.outages ?? []), ...outages];
   if (isDone) return;
   const what = `${drvm}@${node}`;
+  const reason = msg`not every task can leave: ${reviveMessage(stayed, stayedText)}`;
   const advice = `wait for these tasks with --within${parking === 'park' ? ', or save the jobs with --then save' : ', or end them'}`;
   outcome.stays = [
     ...outcome.stays.filter((each) => each.what !== what),
-    { what, rule: 'no-room', reason: `not every task can leave: ${stayed}`, when: 'not-now', advice },
+    { what, rule: 'no-room', ...textFields('reason', reason), when: 'not-now', advice },
   ];
 }
 

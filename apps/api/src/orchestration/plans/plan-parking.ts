@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorBody, msg } from '@drvs/contracts';
+import { DrvsError, type ErrorBody, type Localizable, msg, textFields } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { recordParkedPorts, recordReopenedPorts } from '../../cluster/slices/outages.js';
@@ -19,7 +19,8 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import type { ParkingStep } from './parking-steps.js';
 import { whenFree } from './plan-slices.js';
-import { nameTasks, TaskMoves } from './task-moves.js';
+import { nameTasks } from './stay-texts.js';
+import { TaskMoves } from './task-moves.js';
 
 const MAINTENANCE = systemActor('maintenance');
 
@@ -28,6 +29,7 @@ export const ParkingOutput = z.object({
   savedJobs: z.array(z.int()).default([]),
   /** The tasks that could not leave, so that the slice was not parked. */
   stayed: z.string().optional(),
+  stayedText: z.custom<Localizable>().optional(),
 });
 type Output = z.input<typeof ParkingOutput>;
 
@@ -80,7 +82,10 @@ export class PlanParking {
     if (stayed.length > 0)
       return {
         ...done,
-        stayed: nameTasks(stayed, ({ reason }) => reason ?? 'no other slice has room for it'),
+        ...textFields(
+          'stayed',
+          nameTasks(stayed, ({ reason }) => reason ?? 'no other slice has room for it'),
+        ),
       };
     await this.changes.remove({ drvmId, nodeId, parks: true }, options);
     return done;

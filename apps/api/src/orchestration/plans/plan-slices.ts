@@ -3,9 +3,11 @@ import {
   DrvsError,
   hasNativeTasks,
   type IncomingMove,
+  type Localizable,
   msg,
   RESOURCE_CLASSES,
   type ResourceAmounts,
+  reviveMessage,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -58,6 +60,7 @@ export const MovedSlice = z.object({
   pauseMs: z.number(),
   home: z.boolean(),
   stayed: z.string().optional(),
+  stayedText: z.custom<Localizable>().optional(),
 });
 type MovedSlice = z.infer<typeof MovedSlice>;
 
@@ -173,7 +176,7 @@ export class PlanSlices {
     const moved = await this.tasks.move(step, options);
     if (moved.stayed === undefined) return moved;
     const part = await this.tasks.partFor(step, whole, options);
-    if (part === null) throw tasksStay(step.from, moved.stayed);
+    if (part === null) throw tasksStay(step.from, reviveMessage(moved.stayed, moved.stayedText));
     // The target has room for what was planned, and no more.
     const least = (term: 'guaranteed' | 'ceiling') =>
       eachClass((name) => Math.min(part[term][name], fromAmounts(step[term])[name]));

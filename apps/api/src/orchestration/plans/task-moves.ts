@@ -6,13 +6,15 @@ import {
   committedBytes,
   DrvsError,
   hasNativeTasks,
+  type Localizable,
   msg,
   type ProcessRow,
+  textFields,
 } from '@drvs/contracts';
 import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { moveGroupsOf } from '../../drvms/drain/move-groups.js';
-import { between, Mover } from '../../drvms/drain/mover.js';
+import { between, Mover, whyStuck } from '../../drvms/drain/mover.js';
 import { openSlices, SliceEmptier } from '../../drvms/drain/slice-emptier.js';
 import type { SliceMove } from '../../drvms/drain/slice-move.js';
 import { primarySliceOf } from '../../drvms/model/primary-slice.js';
@@ -21,11 +23,9 @@ import { ContainerWork, type SliceChangeOptions } from '../../drvms/slice-change
 import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/slice-changes/slice-terms.js';
 import { Database } from '../../platform/database/database.js';
 import { eachClass } from '../../platform/resources/amounts.js';
+import { nameTasks } from './stay-texts.js';
 
 type Step = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
-
-const MAX_TASKS_NAMED = 10;
-const MAX_COMMAND_LENGTH = 60;
 
 @Injectable()
 export class TaskMoves {
@@ -43,9 +43,7 @@ export class TaskMoves {
       between(from, to, isPart ? pids : undefined),
       options,
     );
-    return stuck.length === 0
-      ? moved
-      : { ...moved, stayed: nameTasks(stuck, ({ pinned, error }) => pinned ?? error.message) };
+    return stuck.length === 0 ? moved : { ...moved, ...textFields('stayed', nameTasks(stuck, whyStuck)) };
   }
 
   /**
@@ -114,17 +112,7 @@ export class TaskMoves {
   }
 }
 
-export function nameTasks<Row extends Pick<ProcessRow, 'pid' | 'command'>>(
-  rows: readonly Row[],
-  reasonOf: (row: Row) => string,
-): string {
-  const names = rows
-    .slice(0, MAX_TASKS_NAMED)
-    .map((row) => `pid ${row.pid} (${row.command.slice(0, MAX_COMMAND_LENGTH)}: ${reasonOf(row)})`);
-  return names.join(', ') + (rows.length > names.length ? ` and ${rows.length - names.length} more` : '');
-}
-
-export const tasksStay = (from: string, stayed: string): DrvsError =>
+export const tasksStay = (from: string, stayed: Localizable): DrvsError =>
   new DrvsError('MigrationFailed', msg`not every task can leave ${from}: ${stayed}`, {
     hint: 'Remove the cause, or try again later. A task can also be stopped with `drvs kill`.',
   });

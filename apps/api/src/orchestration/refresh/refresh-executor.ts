@@ -1,4 +1,4 @@
-import { DrvsError, type Localizable, msg, type OperationKind } from '@drvs/contracts';
+import { DrvsError, type Localizable, messageOf, msg, type OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -76,7 +76,7 @@ export class RefreshExecutor implements StepExecutor<RefreshStep> {
     } catch (error) {
       options.signal.throwIfAborted();
       // With its own code, a node that is down would be retried for an hour.
-      throw new DrvsError('StateConflict', msg`${node!.name}: ${(error as Error).message}`, { cause: error });
+      throw new DrvsError('StateConflict', msg`${node!.name}: ${messageOf(error)}`, { cause: error });
     }
   }
 

@@ -19,6 +19,9 @@ import {
   DrvsError,
   type Flow,
   hostUidOf,
+  type Localizable,
+  messageOf,
+  msg,
   type PortServers,
   taskAddress,
 } from '@drvs/contracts';
@@ -105,7 +108,7 @@ export interface NetworkStatus {
   /** Through the tunnel and the uplink, with headers. */
   sentBytes: number;
   receivedBytes: number;
-  failure: string | null;
+  failure: Localizable | null;
 }
 
 export class SliceNetwork {
@@ -127,7 +130,7 @@ export class SliceNetwork {
   #ofCluster: readonly string[] = [];
   /** The configuration that each part has now. */
   readonly #applied = new Map<string, string>();
-  #failure: string | null = null;
+  #failure: Localizable | null = null;
   /** A former agent may have set up an address in the namespace. */
   #isAdopted = false;
   readonly #queue = new SerialQueue();
@@ -316,7 +319,7 @@ export class SliceNetwork {
       await this.#applyRate();
       this.#failure = obstacle;
     } catch (error) {
-      this.#failure = `the private network cannot be set up: ${(error as Error).message}`;
+      this.#failure = msg`the private network cannot be set up: ${messageOf(error)}`;
       throw new DrvsError('StateConflict', this.#failure, {
         hint: "The node needs iproute2, nftables and a kernel with VXLAN, and the slice's port must be free for UDP too.",
       });
@@ -331,7 +334,7 @@ export class SliceNetwork {
         await this.#open.routes.expire();
       })
       .catch((error: Error) => {
-        this.#failure = error.message;
+        this.#failure = messageOf(error);
       });
   }
 
@@ -425,7 +428,7 @@ export class SliceNetwork {
   }
 
   /** @returns why granted outbound access does not work yet, or null */
-  async #applyGrants({ network }: NetworkSpec): Promise<string | null> {
+  async #applyGrants({ network }: NetworkSpec): Promise<Localizable | null> {
     const { namespace } = this.#opened();
     const outbound = network?.outbound ?? [];
     this.#ofCluster = outbound.length > 0 ? await this.#clusterAddresses() : [];

@@ -1,6 +1,6 @@
 /** The way out of a slice's namespace: slirp4netns turns packets into ordinary sockets of the host, which forwards nothing. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, messageOf, msg } from '@drvs/contracts';
 import { program } from '../programs.js';
 import { TASK_MTU, UPLINK, UPLINK_ADDRESS, UPLINK_GATEWAY, UPLINK_NETWORK } from './addresses.js';
 import type { Daemon } from './daemon.js';
@@ -30,7 +30,7 @@ const SLIRP_ARGUMENTS = [
 const FIND_WITHIN_MS = 1_000;
 const FETCH_AGAIN_MS = 60_000;
 
-let lastFailure: { message: string; atMs: number } | null = null;
+let lastFailure: { message: Localizable; atMs: number } | null = null;
 
 /** Finds or fetches slirp4netns, which can take minutes. @throws DrvsError StateConflict */
 export async function requireUplink(): Promise<void> {
@@ -38,8 +38,8 @@ export async function requireUplink(): Promise<void> {
     await program('slirp4netns');
     lastFailure = null;
   } catch (cause) {
-    const message = msg`outbound access is unavailable: ${(cause as Error).message}`;
-    lastFailure = { message: String(message), atMs: performance.now() };
+    const message = msg`outbound access is unavailable: ${messageOf(cause)}`;
+    lastFailure = { message, atMs: performance.now() };
     throw new DrvsError('StateConflict', message, {
       hint: 'Install slirp4netns on the node, or withdraw the outbound grants of the DRVM and its department.',
       cause,
@@ -48,15 +48,12 @@ export async function requireUplink(): Promise<void> {
 }
 
 /** Why no uplink can start now, or null. A download continues in the background. */
-export async function uplinkObstacle(): Promise<string | null> {
+export async function uplinkObstacle(): Promise<Localizable | null> {
   if (lastFailure && performance.now() - lastFailure.atMs < FETCH_AGAIN_MS) return lastFailure.message;
   const meanwhile =
-    lastFailure?.message ?? 'outbound access is unavailable until slirp4netns has been fetched';
+    lastFailure?.message ?? msg`outbound access is unavailable until slirp4netns has been fetched`;
   return Promise.race([
-    requireUplink().then(
-      () => null,
-      (error: Error) => error.message,
-    ),
+    requireUplink().then(() => null, messageOf),
     sleep(FIND_WITHIN_MS, meanwhile, { ref: false }),
   ]);
 }

@@ -4,7 +4,7 @@
  */
 
 import { dirname } from 'node:path';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { poolHangs, unlessHung } from '../../host/pool/pool-command.js';
 import { PoolShell, type ScriptResult } from './pool-shell.js';
@@ -31,7 +31,7 @@ export class PoolAccess {
   readonly shell = new PoolShell();
   #isProbing = false;
   #isHung = false;
-  #problem: string | null = null;
+  #problem: Localizable | null = null;
 
   /** @param onGone called when only a new process can reach the folder */
   constructor(
@@ -44,9 +44,9 @@ export class PoolAccess {
     for (const queue of Object.values(this.#queues)) void queue.run(() => firstProbe);
   }
 
-  get trouble(): string | null {
+  get trouble(): Localizable | null {
     const isStuck = this.#isStuck('files') || this.#isStuck('state');
-    return isStuck ? poolHangs(this.pool).message : this.#problem;
+    return isStuck ? poolHangs(this.pool).texts.message : this.#problem;
   }
 
   requireResponsive(queue: Queue | null = null): void {
@@ -115,7 +115,7 @@ export class PoolAccess {
       this.#isProbing = false;
       this.#isHung = false;
       this.#problem = this.#problemOf(result);
-      if (NEEDS_NEW_MOUNT.test(result.line)) this.onGone?.(this.#problem!);
+      if (NEEDS_NEW_MOUNT.test(result.line)) this.onGone?.(String(this.#problem));
     });
     unlessHung(this.pool, probe).catch(() => {
       this.#isHung = true;
@@ -128,11 +128,11 @@ export class PoolAccess {
     for (const { queue, refuse } of this.#waiting) if (this.#isStuck(queue)) refuse(poolHangs(this.pool));
   }
 
-  #problemOf({ code, line }: ScriptResult): string | null {
+  #problemOf({ code, line }: ScriptResult): Localizable | null {
     if (code === null) return this.#problem;
-    if (code !== 0) return `the storage pool ${this.pool} cannot be read (${line.split(': ').at(-1)})`;
+    if (code !== 0) return msg`the storage pool ${this.pool} cannot be read (${line.split(': ').at(-1)})`;
     const [blocks = 0, blockBytes = 0] = line.split(' ').map(Number);
     this.isFull = blocks * blockBytes < FULL_BELOW_BYTES;
-    return this.isFull ? `the storage pool ${this.pool} is full` : null;
+    return this.isFull ? msg`the storage pool ${this.pool} is full` : null;
   }
 }

@@ -5,7 +5,14 @@
  * segment. A primary that cannot confirm its term on the pool withdraws it by itself.
  */
 
-import { type AddressRoute, type ContainerSpec, DrvsError, type PortServers } from '@drvs/contracts';
+import {
+  type AddressRoute,
+  type ContainerSpec,
+  type Localizable,
+  messageOf,
+  msg,
+  type PortServers,
+} from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Role } from '../role.js';
 import type { Peers } from '../slice/peers.js';
@@ -20,7 +27,7 @@ const NOTHING = { term: 0, flows: [] };
 
 export class AddressHolder {
   /** Why the DRVM lacks its address. */
-  trouble: string | null = null;
+  trouble: Localizable | null = null;
   /** The latest term in which this slice has held the address. */
   #heldTerm = 0;
   /** Kept until the address is held, as the former holder's slice may be gone by the next attempt. */
@@ -51,7 +58,7 @@ export class AddressHolder {
     this.#updating ??= this.#update()
       .then(
         () => null,
-        (error: unknown) => `the DRVM's address is not in use: ${DrvsError.from(error).message}`,
+        (error: unknown) => msg`the DRVM's address is not in use: ${messageOf(error)}`,
       )
       .then((trouble) => {
         this.trouble = trouble;

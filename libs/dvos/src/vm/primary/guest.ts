@@ -46,7 +46,7 @@ export class Guest {
   readonly serial: SerialConsole;
   readonly relayed = new RelayedConnections();
   /** Why it does not run. */
-  problem: string | null = null;
+  problem: Localizable | null = null;
   /** The process of it that is moving. */
   moving: string | null = null;
   shutdown: Shutdown | null = null;

@@ -1,5 +1,6 @@
 /** The periodic check of a guest that should be running. */
 
+import { msg } from '@drvs/contracts';
 import { failedBy } from '../../processes/ending.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { diskNames, guestStem } from '../disks/disk-set.js';
@@ -58,7 +59,7 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
     });
   }
   if (guests.diskLimit.awaited !== null && !shutdown) {
-    guest.problem = `it is paused until ${guests.diskLimit.awaited}`;
+    guest.problem = msg`it is paused until ${guests.diskLimit.awaited}`;
     if (status === 'running') await qmp.call('stop');
     return;
   }
@@ -83,8 +84,8 @@ async function checkIoError(guests: Guests, guest: Guest): Promise<void> {
   const status = ['failed', 'nospace'].find((each) => statuses.includes(each)) ?? 'ok';
   guest.problem =
     status === 'ok'
-      ? 'it is paused until its remote memory responds'
-      : `it is paused until the storage pool ${status === 'nospace' ? 'has room' : 'works again'}`;
+      ? msg`it is paused until its remote memory responds`
+      : msg`it is paused until ${status === 'nospace' ? msg`the storage pool has room` : msg`the storage pool works again`}`;
   if (status !== 'failed' || instance.hardware === undefined) return;
   // The write fails if another primary has taken over, and may have booted the guest elsewhere.
   await guests.store();

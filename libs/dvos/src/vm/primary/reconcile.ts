@@ -36,10 +36,10 @@ async function bootWaiting(guests: Guests): Promise<void> {
   } catch (cause) {
     const error = DrvsError.from(cause);
     const { code, message, hint } = error;
-    if (waiting.some(({ problem }) => problem !== message)) logFailure('starting the guests')(error);
+    if (waiting.some(({ problem }) => String(problem) !== message)) logFailure('starting the guests')(error);
     guests.refusal =
       saved.length > 0 ? refusalOf(guests.deps.spec().drvmName, error) : { code, message, hint };
-    for (const guest of waiting) guest.problem = message;
+    for (const guest of waiting) guest.problem = error.texts.message;
     guests.nextBoot = new Deadline(BOOT_RETRY_MS);
   }
 }

@@ -58,7 +58,7 @@ export const partRows = (guests: Guests): ProcessRow[] =>
   }));
 
 /** What makes the DRVM degraded. */
-export function troubleOf({ state, problem, record }: Guest): string {
+export function troubleOf({ state, problem, record }: Guest): Localizable {
   if (problem !== null) return problem;
   if (state === 'unreachable') return 'its agent does not respond; see its serial console';
   return record.instance?.shares.some(isExposed) ? 'some of its remote memory is on one node only' : '';
@@ -88,7 +88,7 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
   return {
     name: guest.name,
     state: guest.state,
-    detail: troubleOf(guest),
+    detail: String(troubleOf(guest)),
     node: instance ? slices.peers.nameOf(instance.qemu.index) : null,
     address: taskAddress(number),
     accelerator: instance?.accelerator ?? null,

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { connect, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { NetworkGrants } from '@drvs/contracts';
+import { type Localizable, type NetworkGrants } from '@drvs/contracts';
 import {
   EACCES,
   ECONNREFUSED,
@@ -79,7 +79,7 @@ export class Gateway {
   }
 
   /** Ports that could not be had. */
-  get troubles(): string[] {
+  get troubles(): Localizable[] {
     return this.#published.troubles;
   }
 

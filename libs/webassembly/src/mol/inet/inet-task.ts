@@ -1,4 +1,4 @@
-import type { NetworkGrants } from '@drvs/contracts';
+import { type Localizable, type NetworkGrants } from '@drvs/contracts';
 import {
   ECONNREFUSED,
   ECONNRESET,
@@ -178,7 +178,7 @@ export class InetTask {
     this.#gateway.setGrants(grants);
   }
 
-  get troubles(): string[] {
+  get troubles(): Localizable[] {
     return this.#gateway.troubles;
   }
 

@@ -169,7 +169,7 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
       <td>
         <Tag color={COLORS[state] ?? 'gray'}>{t(`states.${state}`)}</Tag>
         <Detail maw={320} style={{ overflowWrap: 'anywhere' }}>
-          {damage && translate(damage)}
+          {damage && translate(backup.damageText ?? damage)}
         </Detail>
       </td>
       {onAction && (
