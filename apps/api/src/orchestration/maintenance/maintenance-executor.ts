@@ -7,6 +7,7 @@ import {
   msg,
   type OperationKind,
   type PlanOutcome,
+  reviveMessage,
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
@@ -390,7 +391,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       orderBy: { position: 'asc' },
     });
     if (failed.length === 0) return;
-    throw new DrvsError('StateConflict', failed.map(({ error, name }) => error ?? name).join('; '), {
+    const errors = failed.map(({ error, errorText, name }) => reviveMessage(error ?? name, errorText));
+    throw new DrvsError('StateConflict', joinMessages(errors, '; '), {
       hint: isUpgrade
         ? 'No other node is touched. When the cause is fixed, run the upgrade again to resume it.'
         : msg`No other node is touched. See \`drvs op show ${operationId}\`; when it is fixed: drvs op retry ${operationId}`,
