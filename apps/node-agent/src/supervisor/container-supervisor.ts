@@ -250,7 +250,7 @@ export class ContainerSupervisor {
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
-        msg`DRVM ${this.drvmId} is not running on this node (${this.#watch.state}${this.#watch.detail && `: ${this.#watch.detail}`})`,
+        msg`DRVM ${this.drvmId} is not running on this node (${this.#watch.state}${this.#watch.detail && msg`: ${this.#watch.detail}`})`,
         { hint: 'Start it with `drvs drvm start`, or wait until it is back.' },
       );
     }
