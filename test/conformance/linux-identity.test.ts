@@ -126,7 +126,7 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await outputAfterPauses(commands)).toBe('same\n'.repeat(commands.length));
     });
 
-    test('keeps page faults, context switches, written blocks and peak memory, also for GNU time', async () => {
+    test('keeps page faults, context switches, I/O and peak memory, also for GNU time and in /proc', async () => {
       const compilers = scaled({
         ci: ['cc', 'cc -static -DSTATIC'],
         lab: ['cc', 'cc -static -DSTATIC', 'musl-gcc -static -DSTATIC'],

@@ -1,6 +1,6 @@
 /*
  * Start times, CPU time and the other counters of struct rusage. The image of times is one int64_t for the clock of times(2), and then
- * Rows with absolute values. The image of usage has USAGE_KINDS of Usage for each of those rows.
+ * Rows with absolute values. The image of usage has USAGE_KINDS of Usage for each of those rows, and then ProcCounters for each.
  */
 #include "identity.h"
 
@@ -13,12 +13,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A status file lists up to 256 groups before the fields that are read. */
-enum { MAX_STATUS_BYTES = 8192 };
-
 typedef struct {
   /* With the kernel's values. Ticks are rounded down. */
   Row row;
+  ProcCounters counters;
+  int64_t virtual_kib;
   pid_t host_id;
   bool is_thread, has_reaped, has_exact_ns;
 } Reading;
@@ -58,6 +57,10 @@ static void add_reading(pid_t host_id, bool is_thread) {
   const char *text = read_proc(reading, "status");
   row->key = row_key(status_number(text, "\nNSpid:\t"), is_thread);
   row->peak_kib = status_number(text, "\nVmHWM:\t");
+  reading->counters.virtual_peak_kib = status_number(text, "\nVmPeak:\t");
+  reading->virtual_kib = status_number(text, "\nVmSize:\t");
+  text = read_proc(reading, "io");
+  for (int counter = 0; counter < IO_COUNTERS && (text = strchr(text, ' ')); counter++) reading->counters.io[counter] = number_at(++text);
   text = read_proc(reading, "stat");
   row->parent = is_thread ? 0 : inner_pid_of(number_at(stat_field(text, STAT_PARENT)));
   row->start = row->real_start = number_at(stat_field(text, STAT_START));
@@ -168,10 +171,20 @@ static bool read_usage(const Reading *reading, int kind, struct rusage *usage) {
 
 static bool has_usages(const Table *table) { return memcmp(table->usage_magic, USAGE_MAGIC, sizeof USAGE_MAGIC) == 0; }
 
+static ProcCounters shown_counters(const Table *table, const Reading *now) {
+  ProcCounters shown = now->counters;
+  const Row *row = find_row(table, row_id(&now->row), now->is_thread);
+  if (!row || row->real_start != now->row.real_start || table->usage_generation != table->generation) return shown;
+  for (int counter = 0; counter < IO_COUNTERS; counter++) shown.io[counter] += added_io(table, row, counter, is_gone);
+  shown.virtual_peak_kib = shown_virtual_peak(table->proc_counters + (row - table->rows), shown.virtual_peak_kib, now->virtual_kib);
+  return shown;
+}
+
 /* It uses the readings of `save_times`. */
 bool save_usage(Table *table, FILE *image, FILE *facts) {
   (void)facts;
-  for (const Reading *now = readings; has_usages(table) && reading_count <= MAX_ROWS && now < readings + reading_count; now++) {
+  if (!has_usages(table) || reading_count > MAX_ROWS) return true;
+  for (const Reading *now = readings; now < readings + reading_count; now++) {
     const Row *row = find_row(table, row_id(&now->row), now->is_thread);
     for (int kind = 0; kind < USAGE_KINDS; kind++) {
       struct rusage usage;
@@ -182,6 +195,7 @@ bool save_usage(Table *table, FILE *image, FILE *facts) {
       fwrite(&saved, sizeof saved, 1, image);
     }
   }
+  for (size_t at = 0; at < reading_count; at++) fwrite((ProcCounters[]){shown_counters(table, readings + at)}, sizeof(ProcCounters), 1, image);
   return true;
 }
 
@@ -190,9 +204,14 @@ bool restore_usage(Table *table, FILE *image, FILE *facts) {
   (void)facts;
   if (!has_usages(table)) return true;
   if (fread(table->usages, sizeof *table->usages, table->row_count, image) != table->row_count) return false;
+  if (fread(table->proc_counters, sizeof(ProcCounters), table->row_count, image) != table->row_count) return false;
   for (const Reading *now = readings; now < readings + reading_count; now++) {
     const Row *row = find_row(table, row_id(&now->row), now->is_thread);
-    for (int kind = 0; row && kind < USAGE_KINDS; kind++) {
+    if (!row) continue;
+    ProcCounters *earlier = table->proc_counters + (row - table->rows);
+    for (int counter = 0; counter < IO_COUNTERS; counter++) earlier->io[counter] -= now->counters.io[counter];
+    earlier->restored_virtual_peak_kib = now->counters.virtual_peak_kib;
+    for (int kind = 0; kind < USAGE_KINDS; kind++) {
       struct rusage usage;
       if (!read_usage(now, kind, &usage)) return false;
       for (int counter = 0; counter < COUNTERS; counter++) table->usages[row - table->rows][kind].counts[counter] -= *counter_in(&usage, counter);

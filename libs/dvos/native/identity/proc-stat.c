@@ -1,6 +1,6 @@
 /*
- * Start times, page faults and CPU time in /proc/PID/stat and schedstat. A descriptor of such a file is replaced by a memfd with the corrected text, which is
- * renewed whenever the program reads it from its beginning. The memfd's name holds the path.
+ * Start times, CPU time, counters and peak memory in /proc/PID/stat, schedstat, status and io. A descriptor of such a file is replaced by a memfd with the
+ * corrected text, which is renewed whenever the program reads it from its beginning. The memfd's name holds the path.
  */
 #include "library.h"
 
@@ -43,9 +43,9 @@ static const char *after_digits(const char *text) {
 }
 
 /* Returns the length, or a negative error number. */
-static long read_stat(const char *path, char text[MAX_STAT_BYTES]) {
+static long read_stat(const char *path, char text[MAX_STATUS_BYTES]) {
   long fd = KERNEL(openat, AT_FDCWD, (long)path, O_RDONLY | O_CLOEXEC);
-  long length = fd < 0 ? fd : KERNEL(read, fd, (long)text, MAX_STAT_BYTES - 1);
+  long length = fd < 0 ? fd : KERNEL(read, fd, (long)text, MAX_STATUS_BYTES - 1);
   if (fd >= 0) KERNEL(close, fd);
   text[length < 0 ? 0 : length] = 0;
   return length;
@@ -86,20 +86,71 @@ static char *append_corrected(char *end, const char *text, const int64_t shown[C
   return append(end, rest);
 }
 
+typedef enum { STAT, SCHEDSTAT, STATUS, IO, FILE_KINDS } FileKind;
+/* Not pointers, which the entries of entries.h would find unrelocated. */
+static const char FILE_NAMES[FILE_KINDS][10] = {"stat", "schedstat", "status", "io"};
+
+/* FILE_KINDS for any other name. The name of a memfd is followed by a space. */
+static FileKind kind_named(const char *name) {
+  FileKind kind = 0;
+  for (const char *end; kind < FILE_KINDS && !((end = after(name, FILE_NAMES[kind])) && (*end == 0 || *end == ' '));) kind++;
+  return kind;
+}
+
 typedef struct {
   char own[MAX_PATH_BYTES], link[MAX_PATH_BYTES];
-  char text[MAX_STAT_BYTES], corrected[MAX_STAT_BYTES + CORRECTED_FIELDS * MAX_NUMBER_BYTES];
+  char text[MAX_STATUS_BYTES], corrected[MAX_STATUS_BYTES + CORRECTED_FIELDS * MAX_NUMBER_BYTES];
   struct rusage usage;
   int64_t shown[CORRECTED_FIELDS];
   const char *path;
   int id;
-  bool is_copy, is_thread, is_schedule;
+  FileKind kind;
+  bool is_copy, is_thread;
 } StatFile;
+
+static const char *next_line(const char *text) {
+  while (*text && *text++ != '\n') continue;
+  return text;
+}
+
+/* The start of the number in a line of status or io. */
+static const char *value_in(const char *line) {
+  while (*line && *line != '\n' && after_digits(line) == line) line++;
+  return line;
+}
+
+/* The row is a thread's, since /proc/PID/status has the switches of the first thread alone. VmSize follows VmPeak. */
+__attribute__((noinline)) static int64_t shown_in_status(const char *line, const Row *row, int64_t real) {
+  if (after(line, "VmHWM:")) return real > row->peak_kib ? real : row->peak_kib;
+  if (after(line, "VmPeak:")) return shown_virtual_peak(table.proc_counters + (row - table.rows), real, number_at(value_in(next_line(line))));
+  int counter = after(line, "voluntary_ctxt") ? VOLUNTARY_SWITCHES : after(line, "nonvoluntary_ctxt") ? INVOLUNTARY_SWITCHES : 0;
+  return counter ? real + table.usages[row - table.rows][OWN].counts[counter] : real;
+}
+
+/* For status and io, which have one value in each line. `shown` has what the lines of io lack. Inlining would enlarge the stack frames of entries.h. */
+__attribute__((noinline)) static char *correct_lines(StatFile *file, const Row *row) {
+  char *end = file->corrected;
+  const char *rest = file->text;
+  int at = 0;
+  for (const char *line = rest; *line; line = next_line(line), at++) {
+    const char *value = value_in(line);
+    int64_t real = number_at(value), shown = real;
+    if (file->kind == STATUS) shown = shown_in_status(line, row, real);
+    else if (at < IO_COUNTERS) shown += file->shown[at];
+    if (shown == real) continue;
+    while (rest < value) *end++ = *rest++;
+    end = append_number(end, shown < 0 ? 0 : shown);
+    rest = after_digits(value);
+  }
+  return append(end, rest);
+}
 
 /* Fills `corrected`, and returns its end. The first number of schedstat is a thread's CPU time in nanoseconds. */
 static char *correct_text(StatFile *file, const Row *row) {
   if (!row) return append(file->corrected, file->text);
-  if (file->is_schedule) return append(append_number(file->corrected, number_at(file->text) + row->cpu_ns), after_digits(file->text));
+  for (int counter = 0; file->kind == IO && counter < IO_COUNTERS; counter++) file->shown[counter] = added_io(&table, row, counter, is_gone);
+  if (file->kind >= STATUS) return correct_lines(file, row);
+  if (file->kind == SCHEDSTAT) return append(append_number(file->corrected, number_at(file->text) + row->cpu_ns), after_digits(file->text));
   int64_t *shown = file->shown;
   for (int at = 0; at < CORRECTED_FIELDS - 1; at++) shown[at] = number_at(stat_field(file->text, STAT_FAULTS + at));
   for (int kind = 0; kind < USAGE_KINDS; kind++) {
@@ -114,7 +165,7 @@ static char *correct_text(StatFile *file, const Row *row) {
   return append_corrected(file->corrected, file->text, shown);
 }
 
-/* Whether the descriptor is /proc/PID/stat, /proc/PID/task/TID/stat, the schedstat beside one, or a copy of these. */
+/* Whether the descriptor is one of FILE_NAMES in /proc/PID or /proc/PID/task/TID, or a copy of one. */
 static bool identify(int fd, StatFile *file) {
   append_number(append(file->own, "/proc/thread-self/fd/"), fd);
   long length = KERNEL(readlinkat, AT_FDCWD, (long)file->own, (long)file->link, sizeof file->link - 1);
@@ -122,13 +173,13 @@ static bool identify(int fd, StatFile *file) {
   file->path = after(file->link, COPY_PREFIX) ?: file->link;
   file->is_copy = file->path != file->link;
   const char *pid = after(file->path, "/proc/"), *tid = pid ? after(after_digits(pid), "/task/") : NULL;
-  const char *name = pid ? after_digits(tid ?: pid) : "", *end = after(name, "/stat") ?: after(name, "/schedstat");
+  const char *name = pid ? after_digits(tid ?: pid) : "";
   file->id = pid ? number_at(tid ?: pid) : 0;
-  file->is_schedule = after(name, "/sched") != NULL;
-  file->is_thread = tid || file->is_schedule;
-  bool is_stat = end && (*end == 0 || *end == ' ');
-  if (is_stat) file->link[end - file->link] = 0;
-  return is_stat;
+  file->kind = *name == '/' ? kind_named(++name) : FILE_KINDS;
+  file->is_thread = tid || file->kind == SCHEDSTAT || file->kind == STATUS;
+  if (file->kind == FILE_KINDS) return false;
+  file->link[after(name, FILE_NAMES[file->kind]) - file->link] = 0;
+  return true;
 }
 
 static void replace(int fd, const char *path, const char *text, long length) {
@@ -150,7 +201,8 @@ static Renewal renew_with(int fd, StatFile *file) {
     before = generation();
     length = read_stat(file->path, file->text);
     row = length > 0 ? find_row(&table, file->id, file->is_thread) : NULL;
-    if (row && (file->is_schedule ? is_reused(row) : !describes(file->text, row))) row = NULL;
+    if (row && (file->kind == STAT ? !describes(file->text, row) : is_reused(row))) row = NULL;
+    if (file->kind >= STATUS && (table.usage_generation != before || length == MAX_STATUS_BYTES - 1)) row = NULL;
     end = correct_text(file, row);
   } while (before != generation());
   bool has_ended = length == -ENOENT || length == -ESRCH;
@@ -158,10 +210,17 @@ static Renewal renew_with(int fd, StatFile *file) {
   return has_ended ? PROCESS_ENDED : CURRENT;
 }
 
-/* Not inlined, so that its buffers take no stack in calls about other files. */
-__attribute__((noinline)) static Renewal renew(int fd) {
-  StatFile file;
-  Renewal renewal = renew_with(fd, &file);
+/* Signal handlers and the entries of entries.h have too little stack for the buffers. */
+static Renewal renew_untracked(int fd) {
+  long file = KERNEL(mmap, 0, sizeof(StatFile), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
+  if (file < 0) return OTHER_FILE;
+  Renewal renewal = renew_with(fd, (StatFile *)file);
+  KERNEL(munmap, file, sizeof(StatFile));
+  return renewal;
+}
+
+static Renewal renew(int fd) {
+  Renewal renewal = renew_untracked(fd);
   track(fd, renewal != OTHER_FILE);
   return renewal;
 }
@@ -171,8 +230,7 @@ static bool is_named_stat(const char *path) {
   while (*path) {
     if (*path++ == '/') name = path;
   }
-  const char *rest = after(after(name, "sched") ?: name, "stat");
-  return rest && !*rest;
+  return kind_named(name) != FILE_KINDS;
 }
 
 static int opened(int fd, const char *path) {
@@ -255,21 +313,14 @@ WRAPPER(ssize_t, pread, int fd, void *buffer, size_t bytes, off_t offset) { retu
 WRAPPER(ssize_t, pread64, int fd, void *buffer, size_t bytes, off_t offset) { return read_at(fd, buffer, bytes, offset, NEXT(pread64)); }
 
 #ifdef __x86_64__
-/* The entries of entries.h have too little stack for the buffers, and no writable data. */
-static void renew_in_entry(int fd) {
-  long file = KERNEL(mmap, 0, sizeof(StatFile), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
-  if (file < 0) return;
-  renew_with(fd, (StatFile *)file);
-  KERNEL(munmap, file, sizeof(StatFile));
-}
-
+/* The entries of entries.h have no writable data, so they track no descriptors. */
 long call_with_stat_files(int number, const long arguments[6]) {
   bool is_open = number == SYS_open || number == SYS_openat;
   bool is_from_start = number == SYS_lseek ? arguments[1] == 0 && (int)arguments[2] == SEEK_SET : !is_open && arguments[3] == 0;
   /* Only a file in memory has seals. A process with the kernel's own file open is not moved. */
-  if (is_from_start && KERNEL(fcntl, arguments[0], F_GET_SEALS) >= 0) renew_in_entry(arguments[0]);
+  if (is_from_start && KERNEL(fcntl, arguments[0], F_GET_SEALS) >= 0) renew_untracked(arguments[0]);
   long result = call_kernel(number, arguments);
-  if (is_open && result >= 0 && is_named_stat((const char *)arguments[number == SYS_openat])) renew_in_entry(result);
+  if (is_open && result >= 0 && is_named_stat((const char *)arguments[number == SYS_openat])) renew_untracked(result);
   return result;
 }
 #endif

@@ -32,7 +32,9 @@ enum { SECOND_NS = 1000000000, TICK_NS = 10000000 };
 /* In the order of /proc/PID/stat and of struct tms. */
 enum { USER, SYSTEM, CHILDREN_USER, CHILDREN_SYSTEM, TICK_KINDS };
 /* Fields of /proc/PID/stat, numbered as in proc(5). */
-enum { STAT_PARENT = 4, STAT_FAULTS = 10, STAT_CHILDREN_FAULTS = 11, STAT_TICKS = 14, STAT_START = 22, MAX_STAT_BYTES = 1280 };
+enum { STAT_PARENT = 4, STAT_FAULTS = 10, STAT_CHILDREN_FAULTS = 11, STAT_TICKS = 14, STAT_START = 22 };
+/* /proc/PID/status lists all of an account's groups. */
+enum { MAX_STATUS_BYTES = 8192 };
 enum { NO_ROW = -1 };
 
 /* A process or a thread that has existed since before the latest restore. */
@@ -48,7 +50,7 @@ typedef struct {
 } Row;
 
 /* The counters of struct rusage that Linux maintains, other than CPU time. The first two are the minor and major page faults. */
-enum { COUNTERS = 6 };
+enum { VOLUNTARY_SWITCHES = 4, INVOLUNTARY_SWITCHES, COUNTERS };
 static inline long *counter_in(struct rusage *usage, int counter) {
 #define AT(name) offsetof(struct rusage, name)
   static const uint8_t OFFSETS[COUNTERS] = {AT(ru_minflt), AT(ru_majflt), AT(ru_inblock), AT(ru_oublock), AT(ru_nvcsw), AT(ru_nivcsw)};
@@ -62,6 +64,15 @@ typedef struct {
 
 /* A row's own usage, and that of the children which it has reaped. */
 enum { OWN, REAPED, USAGE_KINDS };
+
+/* The values that only /proc has. */
+enum { IO_COUNTERS = 7 };
+typedef struct {
+  /* Added to the lines of /proc/PID/io. */
+  int64_t io[IO_COUNTERS];
+  /* VmPeak before the restore, and right after it, when it includes CRIU's own mappings. */
+  int64_t virtual_peak_kib, restored_virtual_peak_kib;
+} ProcCounters;
 
 typedef struct {
   uint64_t real, shown;
@@ -93,10 +104,11 @@ typedef struct {
   Row rows[MAX_ROWS];
   ChangeTime change_times[MAX_CHANGE_TIMES];
   char usage_magic[16];
-  /* `usages` is valid only while this equals `generation`, since a node of release 0.5.0 does not write it. */
+  /* The rest is valid only while this equals `generation`, since a node of release 0.5.0 does not write it. */
   uint32_t usage_generation;
   /* Added to the kernel's values, at the indexes of `rows`. */
   Usage usages[MAX_ROWS][USAGE_KINDS];
+  ProcCounters proc_counters[MAX_ROWS];
 } Table;
 
 static inline int32_t row_key(int id, bool is_thread) { return 2 * id + is_thread; }
@@ -174,6 +186,18 @@ __attribute__((noinline, unused)) static void add_earlier_usage(const Table *tab
   for (int counter = 0; counter < COUNTERS; counter++) {
     if (*counter_in(sum, counter) < 0) *counter_in(sum, counter) = 0;
   }
+}
+
+/* What a line of /proc/PID/io lacks. That of a process includes the children which it has reaped. */
+static inline int64_t added_io(const Table *table, const Row *row, int counter, RowTest *is_gone) {
+  int64_t sum = 0;
+  for (const Row *each = row; each; each = next_gone(table, row, each, is_gone)) sum += table->proc_counters[each - table->rows].io[counter];
+  return sum;
+}
+
+static inline int64_t shown_virtual_peak(const ProcCounters *earlier, int64_t peak_kib, int64_t size_kib) {
+  int64_t since = peak_kib > earlier->restored_virtual_peak_kib ? peak_kib : size_kib;
+  return since > earlier->virtual_peak_kib ? since : earlier->virtual_peak_kib;
 }
 
 /* The start of a field after the name, which may itself contain spaces and parentheses. The text's end if there is no such field. */

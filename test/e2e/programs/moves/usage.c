@@ -37,6 +37,13 @@ static void expect_works(const char *source, const struct rusage *usage, int wor
   if (wrong) printf("%s: %ld faults, %ld switches, %ld blocks, %ld KiB\n", source, usage->ru_minflt, usage->ru_nvcsw, usage->ru_oublock, usage->ru_maxrss);
 }
 
+/* A number of the file `name` beside the process's `stat`. */
+static long number_in(const char *stat, const char *name, const char *label) {
+  char text[8192] = "", *path;
+  assert(asprintf(&path, "%.*s%s", (int)(strrchr(stat, '/') + 1 - stat), stat, name) > 0 && read(open(path, O_RDONLY), text, sizeof text - 1) > 0);
+  return atol(strstr(text, label) + strlen(label));
+}
+
 /* The argument is the path of its `stat` in /proc, which must not be in the code of a static program that is to move. */
 int main(int count, char **arguments) {
   assert(count == 2);
@@ -55,8 +62,13 @@ int main(int count, char **arguments) {
   long blocks = usage.ru_oublock, faults, reaped_faults;
   await("first");
   await("second");
+  long virtual_peak = number_in(arguments[1], "status", "VmPeak:");
   close(creat("ready", 0600));
   await("go");
+  long peaks[] = {number_in(arguments[1], "status", "VmPeak:"), number_in(arguments[1], "status", "VmHWM:")};
+  long switches = number_in(arguments[1], "status", "\nvoluntary_ctxt_switches:");
+  if (peaks[0] != virtual_peak || peaks[1] < PAGES * PAGE_BYTES / 1024 * 9 / 10 || switches < SLEEPS * 9 / 10 || switches >= 2 * SLEEPS)
+    printf("status: %ld of %ld KiB, %ld KiB, %ld switches\n", peaks[0], virtual_peak, peaks[1], switches);
   assert(getrusage(RUSAGE_SELF, &usage) == 0);
   expect_works("self", &usage, 1, blocks);
   assert(getrusage(RUSAGE_THREAD, &usage) == 0);
@@ -78,5 +90,7 @@ int main(int count, char **arguments) {
   expect_works("all children", &usage, CHILDREN, blocks);
   assert(fscanf(fopen(arguments[1], "r"), "%*d %*s %*c %*d %*d %*d %*d %*d %*u %ld %ld", &faults, &reaped_faults) == 2);
   if (faults / PAGES != 1 || reaped_faults != usage.ru_minflt) printf("stat: %ld and %ld faults\n", faults, reaped_faults);
+  long written = number_in(arguments[1], "io", "wchar:");
+  if (written / WRITTEN_BYTES != 1 + CHILDREN) printf("io: %ld bytes\n", written);
   return puts("same") < 0;
 }

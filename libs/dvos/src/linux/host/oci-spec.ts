@@ -139,7 +139,7 @@ function kernelMounts({ memoryBytes, uid }: OciOptions) {
   const terminals = [`gid=${TTY_GID}`, ...(uid ? [`max=${MAX_TERMINALS}`] : [])];
   return [
     mount('proc', '/proc', 'nodev', 'noexec'),
-    mount('tmpfs', '/dev', 'mode=755', 'size=16m'),
+    mount('tmpfs', '/dev', 'mode=755', 'size=24m'),
     mount('devpts', '/dev/pts', 'noexec', 'newinstance', 'ptmxmode=0666', 'mode=0620', ...terminals),
     mount('tmpfs', '/dev/shm', 'nodev', 'mode=1777', size(1 / 4)),
     mount('tmpfs', '/tmp', 'nodev', 'mode=1777', size(1 / 2)),
