@@ -6,7 +6,7 @@ import type { ExtentCopy, RemoteExtent } from '../extents/format.js';
  * one record, also a rename, so that a crash finds it done or not done. Applying the same records in the same order
  * to an empty tree gives the same tree.
  *
- * On disk: u8 kind, then the fields in the order below; numbers as f64 (little endian), small ones as u32, strings as
+ * On disk: u8 kind, then the fields in the order of LAYOUTS; numbers as f64 (little endian), small ones as u32, strings as
  * u16 length + UTF-8.
  */
 export type MetadataRecord =
@@ -83,23 +83,51 @@ interface Owner {
 /** The longest record: a symbolic link's target and a name, with room to spare. */
 export const MAX_RECORD_BYTES = 8192;
 
-const KINDS = [
-  'make',
-  'link',
-  'unlink',
-  'rename',
-  'attributes',
-  'counter',
-  'empty',
-  'synced',
-  'share',
-  'overlay',
-  'pages',
-  'stamp',
-  'split',
-  'extent',
-  'copies',
-] as const;
+type Kind = MetadataRecord['kind'];
+/** A method of both Writer and Reader. */
+type Encoding = 'u8' | 'u32' | 'f64' | 'text' | 'version' | 'copies';
+type Layout<Fields> = Record<Exclude<keyof Fields, 'kind' | keyof Owner>, Encoding>;
+
+/** The stored format: a kind's place here is its number, and its fields are in this order. New kinds go last. */
+const LAYOUTS: { [K in Kind]: Layout<Extract<MetadataRecord, { kind: K }>> } = {
+  make: {
+    inode: 'f64',
+    file: 'u8',
+    mode: 'u32',
+    device: 'u32',
+    parent: 'f64',
+    name: 'text',
+    target: 'text',
+    at: 'f64',
+  },
+  link: { inode: 'f64', parent: 'f64', name: 'text', at: 'f64' },
+  unlink: { parent: 'f64', name: 'text', at: 'f64' },
+  rename: { parent: 'f64', name: 'text', newParent: 'f64', newName: 'text', at: 'f64' },
+  attributes: {
+    inode: 'f64',
+    size: 'f64',
+    mode: 'u32',
+    accessMs: 'f64',
+    accessNanos: 'u32',
+    modifiedMs: 'f64',
+    modifiedNanos: 'u32',
+    changedMs: 'f64',
+  },
+  counter: { next: 'f64' },
+  empty: { inode: 'f64', content: 'f64' },
+  synced: { sequence: 'u32' },
+  share: { inode: 'f64', copy: 'f64', content: 'f64' },
+  overlay: { content: 'f64', base: 'f64', visible: 'f64' },
+  pages: { content: 'f64', first: 'f64', count: 'f64' },
+  stamp: { drvmId: 'text', version: 'version' },
+  split: { content: 'f64', split: 'f64' },
+  extent: { content: 'f64', split: 'f64', index: 'u32', local: 'f64', key: 'f64', visible: 'u32' },
+  copies: { key: 'f64', length: 'u32', copies: 'copies' },
+};
+const KINDS = Object.keys(LAYOUTS) as Kind[];
+const FIELDS = KINDS.map((kind) =>
+  Object.entries(LAYOUTS[kind]).map(([name, encoding]) => ({ name, encoding: encoding as Encoding })),
+);
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 class Writer {
@@ -124,6 +152,17 @@ class Writer {
     this.bytes.writeUInt16LE(length, this.at);
     this.at += 2 + length;
   }
+  version(version: StorageVersion): void {
+    for (const part of version) this.f64(part);
+  }
+  copies(copies: readonly ExtentCopy[]): void {
+    this.u8(copies.length);
+    for (const { node, lineage, tag } of copies) {
+      this.u32(node);
+      this.f64(lineage);
+      this.u32(tag);
+    }
+  }
   owner({ uid, gid }: Owner): void {
     if (uid === 0 && gid === 0) return;
     this.u32(uid);
@@ -134,100 +173,10 @@ class Writer {
 /** Writes the record at `start`, where MAX_RECORD_BYTES must be free. @returns where it ends. */
 export function encodeRecord(record: MetadataRecord, bytes: Buffer, start: number): number {
   const to = new Writer(bytes, start);
-  to.u8(KINDS.indexOf(record.kind));
-  switch (record.kind) {
-    case 'make':
-      to.f64(record.inode);
-      to.u8(record.file);
-      to.u32(record.mode);
-      to.u32(record.device);
-      to.f64(record.parent);
-      to.text(record.name);
-      to.text(record.target);
-      to.f64(record.at);
-      to.owner(record);
-      break;
-    case 'link':
-      to.f64(record.inode);
-      to.f64(record.parent);
-      to.text(record.name);
-      to.f64(record.at);
-      break;
-    case 'unlink':
-      to.f64(record.parent);
-      to.text(record.name);
-      to.f64(record.at);
-      break;
-    case 'rename':
-      to.f64(record.parent);
-      to.text(record.name);
-      to.f64(record.newParent);
-      to.text(record.newName);
-      to.f64(record.at);
-      break;
-    case 'attributes':
-      to.f64(record.inode);
-      to.f64(record.size);
-      to.u32(record.mode);
-      to.f64(record.accessMs);
-      to.u32(record.accessNanos);
-      to.f64(record.modifiedMs);
-      to.u32(record.modifiedNanos);
-      to.f64(record.changedMs);
-      to.owner(record);
-      break;
-    case 'counter':
-      to.f64(record.next);
-      break;
-    case 'empty':
-      to.f64(record.inode);
-      to.f64(record.content);
-      break;
-    case 'synced':
-      to.u32(record.sequence);
-      break;
-    case 'share':
-      to.f64(record.inode);
-      to.f64(record.copy);
-      to.f64(record.content);
-      break;
-    case 'overlay':
-      to.f64(record.content);
-      to.f64(record.base);
-      to.f64(record.visible);
-      break;
-    case 'pages':
-      to.f64(record.content);
-      to.f64(record.first);
-      to.f64(record.count);
-      break;
-    case 'stamp':
-      to.text(record.drvmId);
-      for (const part of record.version) to.f64(part);
-      break;
-    case 'split':
-      to.f64(record.content);
-      to.f64(record.split);
-      break;
-    case 'extent':
-      to.f64(record.content);
-      to.f64(record.split);
-      to.u32(record.index);
-      to.f64(record.local);
-      to.f64(record.key);
-      to.u32(record.visible);
-      break;
-    case 'copies':
-      to.f64(record.key);
-      to.u32(record.length);
-      to.u8(record.copies.length);
-      for (const { node, lineage, tag } of record.copies) {
-        to.u32(node);
-        to.f64(lineage);
-        to.u32(tag);
-      }
-      break;
-  }
+  const number = KINDS.indexOf(record.kind);
+  to.u8(number);
+  for (const { name, encoding } of FIELDS[number]!) to[encoding](record[name as never]);
+  if (record.kind === 'make' || record.kind === 'attributes') to.owner(record);
   return to.at;
 }
 
@@ -252,6 +201,9 @@ class Reader {
     if (this.at > this.bytes.length) throw new RangeError('a string beyond the record');
     return decoder.decode(this.bytes.subarray(start, this.at));
   }
+  version(): StorageVersion {
+    return [this.f64(), this.f64(), this.f64()];
+  }
   copies(): ExtentCopy[] {
     return Array.from({ length: this.u8() }, () => ({
       node: this.u32(),
@@ -268,80 +220,12 @@ class Reader {
 /** @throws Error when the bytes are not a whole record. */
 export function decodeRecord(bytes: Buffer): MetadataRecord {
   const from = new Reader(bytes);
-  const kind = KINDS[from.u8()];
-  const record = ((): MetadataRecord => {
-    switch (kind) {
-      case 'make':
-        return {
-          kind,
-          inode: from.f64(),
-          file: from.u8(),
-          mode: from.u32(),
-          device: from.u32(),
-          parent: from.f64(),
-          name: from.text(),
-          target: from.text(),
-          at: from.f64(),
-          ...from.owner(),
-        };
-      case 'link':
-        return { kind, inode: from.f64(), parent: from.f64(), name: from.text(), at: from.f64() };
-      case 'unlink':
-        return { kind, parent: from.f64(), name: from.text(), at: from.f64() };
-      case 'rename':
-        return {
-          kind,
-          parent: from.f64(),
-          name: from.text(),
-          newParent: from.f64(),
-          newName: from.text(),
-          at: from.f64(),
-        };
-      case 'attributes':
-        return {
-          kind,
-          inode: from.f64(),
-          size: from.f64(),
-          mode: from.u32(),
-          accessMs: from.f64(),
-          accessNanos: from.u32(),
-          modifiedMs: from.f64(),
-          modifiedNanos: from.u32(),
-          changedMs: from.f64(),
-          ...from.owner(),
-        };
-      case 'counter':
-        return { kind, next: from.f64() };
-      case 'empty':
-        return { kind, inode: from.f64(), content: from.f64() };
-      case 'synced':
-        return { kind, sequence: from.u32() };
-      case 'share':
-        return { kind, inode: from.f64(), copy: from.f64(), content: from.f64() };
-      case 'overlay':
-        return { kind, content: from.f64(), base: from.f64(), visible: from.f64() };
-      case 'pages':
-        return { kind, content: from.f64(), first: from.f64(), count: from.f64() };
-      case 'stamp':
-        return { kind, drvmId: from.text(), version: [from.f64(), from.f64(), from.f64()] };
-      case 'split':
-        return { kind, content: from.f64(), split: from.f64() };
-      case 'extent':
-        return {
-          kind,
-          content: from.f64(),
-          split: from.f64(),
-          index: from.u32(),
-          local: from.f64(),
-          key: from.f64(),
-          visible: from.u32(),
-        };
-      case 'copies':
-        return { kind, key: from.f64(), length: from.u32(), copies: from.copies() };
-      default:
-        throw new RangeError('a record of unknown kind');
-    }
-  })();
+  const number = from.u8();
+  const kind = KINDS[number];
+  if (kind === undefined) throw new RangeError('a record of unknown kind');
+  const record: Record<string, unknown> = { kind };
+  for (const { name, encoding } of FIELDS[number]!) record[name] = from[encoding]();
+  if (kind === 'make' || kind === 'attributes') Object.assign(record, from.owner());
   if (from.at !== bytes.length) throw new RangeError('a record with bytes left over');
-  return record;
+  return record as unknown as MetadataRecord;
 }
