@@ -110,8 +110,8 @@ export class IpcKernel {
     return this.#table.find(endpoint) !== undefined;
   }
 
-  /** Ends a process's part in IPC; partners that wait for it get `status`. */
-  unbind(endpoint: Endpoint, status: number = EDEADSRCDST): void {
+  /** Ends a process's part in IPC; partners that wait for it get EDEADSRCDST. */
+  unbind(endpoint: Endpoint): void {
     const process = this.#table.find(endpoint);
     if (this.#table.arriving.has(endpoint)) this.#parts.migration.rollback(endpoint);
     if (process === undefined) return;
@@ -121,12 +121,13 @@ export class IpcKernel {
       this.#parts.places.directory.forget(endpoint);
     for (const held of process.held) this.#parts.migration.refuseHeld(held.peer, held.frame);
     for (const waiting of process.queue.values()) {
-      if (!waiting.isPost) this.#parts.rendezvous.settle(endpoint, waiting.source, waiting.sequence, status);
+      if (!waiting.isPost)
+        this.#parts.rendezvous.settle(endpoint, waiting.source, waiting.sequence, EDEADSRCDST);
     }
     for (const [caller, sequence] of process.owed)
-      this.#parts.rendezvous.settle(endpoint, caller, sequence, status);
+      this.#parts.rendezvous.settle(endpoint, caller, sequence, EDEADSRCDST);
     for (const [watcher, sequence] of process.watchers)
-      this.#parts.rendezvous.settle(endpoint, watcher, sequence, status);
+      this.#parts.rendezvous.settle(endpoint, watcher, sequence, EDEADSRCDST);
     for (const copy of [...this.#parts.copies.inFlight.values()]) {
       if (copy.by === process || (copy.granter === endpoint && copy.sentTo === this.index)) {
         this.#parts.copies.end(copy, EDEADSRCDST);

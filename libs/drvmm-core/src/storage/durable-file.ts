@@ -12,13 +12,8 @@ import {
 } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { DrvsError, type ErrorCode, msg } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { z } from 'zod';
-
-const DAMAGED = {
-  code: 'Internal',
-  hint: 'Restore it from a backup. Where there is none, remove what it belongs to and make that again.',
-} as const;
 
 export interface WriteOptions {
   /** 0o600 by default, whatever the umask. */
@@ -96,14 +91,9 @@ export async function syncPathAsync(path: string): Promise<void> {
 
 /**
  * The parsed file, or null when there is none.
- * @param damaged with which code, and with what to do, one that cannot be read is refused
  * @throws DrvsError that names the file when it is damaged
  */
-export function readJson<T>(
-  path: string,
-  schema: z.ZodType<T>,
-  damaged: { code: ErrorCode; hint: string } = DAMAGED,
-): T | null {
+export function readJson<T>(path: string, schema: z.ZodType<T>): T | null {
   let text: string;
   try {
     text = readFileSync(path, 'utf8');
@@ -114,7 +104,9 @@ export function readJson<T>(
   try {
     return schema.parse(JSON.parse(text));
   } catch (error) {
-    const { code, hint } = damaged;
-    throw new DrvsError(code, msg`${path} is damaged: ${(error as Error).message}`, { hint, cause: error });
+    throw new DrvsError('Internal', msg`${path} is damaged: ${(error as Error).message}`, {
+      hint: 'Restore it from a backup. Where there is none, remove what it belongs to and make that again.',
+      cause: error,
+    });
   }
 }
