@@ -56,6 +56,7 @@ import {
 } from '@drvs/dvos/processes';
 import { z } from 'zod';
 import { ColdStart, type ColdStartHost } from '../storage/durability/cold-start.js';
+import { nodeNameOf } from '../storage/durability/host.js';
 import { PrimaryRecord } from '../storage/durability/primary-record.js';
 import { Scrubber } from '../storage/durability/scrubber.js';
 import { Versions } from '../storage/durability/versions.js';
@@ -143,7 +144,7 @@ export class BatchContainer implements DvosContainer {
       home: spec.home,
       network: { send: (peer, frame) => void transport.sendIpc(peer, frame) },
     });
-    const nodeName = () => this.#nameOf(spec.index);
+    const nodeName = () => nodeNameOf(this.#spec, spec.index);
     const count = () => this.#spec.peers.length;
     this.#runner = new JobRunner(
       this.#ipc,
@@ -270,7 +271,7 @@ export class BatchContainer implements DvosContainer {
     if (primary !== undefined) return forward(primary, method, params, context);
     throw new DrvsError(
       'ContainerUnreachable',
-      msg`the DRVM’s primary node ${this.#nameOf(this.#spec.home)} is not responding`,
+      msg`the DRVM’s primary node ${nodeNameOf(this.#spec, this.#spec.home)} is not responding`,
       { hint: 'Check `drvs node list`; jobs and objects are managed on that node.' },
     );
   }
@@ -312,7 +313,7 @@ export class BatchContainer implements DvosContainer {
       });
     const rpc = this.#o.transport.control(to);
     if (rpc === undefined)
-      throw new DrvsError('ContainerUnreachable', msg`${this.#nameOf(to)} is not responding`);
+      throw new DrvsError('ContainerUnreachable', msg`${nodeNameOf(this.#spec, to)} is not responding`);
     // From here on nothing writes to the files.
     this.#scrubber.close();
     await this.#versions.close();
@@ -432,7 +433,7 @@ export class BatchContainer implements DvosContainer {
   ): Promise<JobResult> {
     const rpc = this.#o.transport.control(index);
     if (rpc === undefined)
-      throw new DrvsError('NodeUnreachable', msg`${this.#nameOf(index)} is not responding`);
+      throw new DrvsError('NodeUnreachable', msg`${nodeNameOf(this.#spec, index)} is not responding`);
     const run = () => rpc.call('job.run', job, { body: input, timeoutMs: NO_TIMEOUT_MS });
     const reply = await run().catch(async (error: unknown) => {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
@@ -501,7 +502,7 @@ export class BatchContainer implements DvosContainer {
     return jobs.map((job) => ({
       pid: job.id,
       ppid: 0,
-      node: job.index < 0 ? '' : this.#nameOf(job.index),
+      node: job.index < 0 ? '' : nodeNameOf(this.#spec, job.index),
       state: ({ queued: 'starting', running: 'running', ended: 'zombie' } as const)[job.state],
       cpuMs: Math.round(job.cpuMs),
       memoryBytes: 0,
@@ -638,12 +639,8 @@ export class BatchContainer implements DvosContainer {
     this.#storage?.close();
   }
 
-  #nameOf(index: number): string {
-    return this.#spec.peers.find((peer) => peer.index === index)?.nodeName ?? `node ${index}`;
-  }
-
   #emit(kind: ContainerEvent['kind'], { id, index }: Job, text: string): void {
-    const node = this.#nameOf(index);
+    const node = nodeNameOf(this.#spec, index);
     this.#o.emit({ kind, drvmId: this.#spec.drvmId, pid: id, node, text, at: new Date().toISOString() });
   }
 }

@@ -77,35 +77,24 @@ export function packSockets(
   return {
     nextConnection: table.nextConnection,
     nodes: [...table.nodes],
-    open: sockets.map(
-      ({
-        kind,
-        local,
-        remote,
-        hasPort,
-        backlog,
-        callers,
-        end,
-        datagrams,
-        isOfReplicated,
-        kept,
-        keptCallers,
-      }) => ({
-        kind,
-        local,
-        remote,
-        hasPort,
-        backlog,
-        callers,
-        end,
-        ...(isOfReplicated && { isOfReplicated }),
-        ...(kept && { kept: packKept(kept) }),
-        ...(keptCallers.length > 0 && {
-          keptCallers: keptCallers.map((each) => ({ ...each, kept: packKept(each.kept) })),
-        }),
-        datagrams: datagrams.map(({ from, data }) => ({ from, data: Buffer.from(data).toString('base64') })),
+    open: sockets.map((socket) => ({
+      kind: socket.kind,
+      local: socket.local,
+      remote: socket.remote,
+      hasPort: socket.hasPort,
+      backlog: socket.backlog,
+      callers: socket.callers,
+      end: socket.end,
+      ...(socket.isOfReplicated && { isOfReplicated: true }),
+      ...(socket.kept && { kept: packKept(socket.kept) }),
+      ...(socket.keptCallers.length > 0 && {
+        keptCallers: socket.keptCallers.map((each) => ({ ...each, kept: packKept(each.kept) })),
       }),
-    ),
+      datagrams: socket.datagrams.map(({ from, data }) => ({
+        from,
+        data: Buffer.from(data).toString('base64'),
+      })),
+    })),
   };
 }
 
