@@ -3,10 +3,9 @@
 // in NAME.names beside it.
 // A program is built again only when it, its folder, the SDK's package, or this script are newer.
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { join } from 'node:path';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 const source = join(root, 'libs/webassembly/src/guest');
 const packages = join(root, 'libs/webassembly/sdk/assemblyscript');
 /** A released path: users run these files, and containers that outlive an upgrade read them. */
@@ -51,7 +50,7 @@ async function commandsIn(folder) {
 export async function buildGuests({ force = false, folder = '.' } = {}) {
   await mkdir(join(target, folder), { recursive: true });
   const entries = (await readdir(join(source, folder))).filter((name) => name.endsWith('.ts')).sort();
-  const sharedAt = Math.max(await folderChangedAt(packages), await changedAt(fileURLToPath(import.meta.url)));
+  const sharedAt = Math.max(await folderChangedAt(packages), await changedAt(import.meta.filename));
   const built = [];
   for (const entry of entries) {
     const name = entry.replace(/\.ts$/, '');
@@ -82,7 +81,7 @@ export async function buildGuests({ force = false, folder = '.' } = {}) {
   return built;
 }
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+if (import.meta.main) {
   const built = await buildGuests({ force: process.argv.includes('--force') });
   console.error(built.length === 0 ? 'guest programs are up to date' : `built ${built.join(', ')}`);
 }

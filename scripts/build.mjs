@@ -15,12 +15,11 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { cp, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { apps, bundle } from './bundle.mjs';
 import { CLI_PACKAGE } from './package/runtime.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 const libraries = [
   'libs/contracts',
   'libs/drvmm-core',
@@ -186,8 +185,6 @@ async function step(name, { reads, makes, options }, work) {
   say(`built the ${name} in ${((Date.now() - started) / 1000).toFixed(1)} s`);
 }
 
-const exists = async (path) => (await stat(join(root, path)).catch(() => null)) !== null;
-
 /** The libraries first (they take a moment), then the apps one by one: a bundler uses every processor there is. */
 async function buildPackages(names) {
   const counts = await Promise.all(names.filter((name) => !(name in apps)).map(transpile));
@@ -217,15 +214,13 @@ async function buildCommandLine() {
 async function buildPortal() {
   const portal = join(root, 'apps/portal');
   const bin = (name) => join(root, 'node_modules/.bin', name);
-  if (await exists('apps/portal/codegen.ts')) {
-    await run(bin('graphql-codegen'), ['--config', 'codegen.ts'], { cwd: portal });
-  }
+  await run(bin('graphql-codegen'), ['--config', 'codegen.ts'], { cwd: portal });
   await rm(join(portal, '.next/standalone'), { recursive: true, force: true });
   await run(bin('next'), ['build'], { cwd: portal });
   // `next build` leaves what the browser loads out of the standalone folder: see its documentation of `output`.
   const standalone = join(portal, '.next/standalone/apps/portal');
   await cp(join(portal, '.next/static'), join(standalone, '.next/static'), { recursive: true });
-  if (await exists('apps/portal/public')) {
+  if (statOf(join(portal, 'public'))) {
     await cp(join(portal, 'public'), join(standalone, 'public'), { recursive: true });
   }
 }
@@ -239,17 +234,15 @@ async function copyManual() {
 }
 
 async function buildAll() {
-  if (await exists('prisma/schema.prisma')) {
-    const reads = [
-      'prisma/schema.prisma',
-      'prisma.config.ts',
-      'scripts/generate.mjs',
-      'node_modules/prisma/package.json',
-    ];
-    await step('database client', { reads, makes: 'apps/api/src/gen' }, () =>
-      run(process.execPath, ['scripts/generate.mjs']),
-    );
-  }
+  const schemaFiles = [
+    'prisma/schema.prisma',
+    'prisma.config.ts',
+    'scripts/generate.mjs',
+    'node_modules/prisma/package.json',
+  ];
+  await step('database client', { reads: schemaFiles, makes: 'apps/api/src/gen' }, () =>
+    run(process.execPath, ['scripts/generate.mjs']),
+  );
   await step(
     'typed client',
     {
@@ -265,18 +258,16 @@ async function buildAll() {
   );
   await buildPackages(packages);
   // The guest programs before the portal, not beside it: on a small machine the two together swap.
-  if (await exists('scripts/build-guests.mjs')) {
-    const reads = [
-      'libs/webassembly/src/guest',
-      'libs/webassembly/sdk/assemblyscript',
-      'scripts/build-guests.mjs',
-      'node_modules/assemblyscript/package.json',
-    ];
-    await step('guest programs', { reads, makes: 'libs/dvos/dist/guest' }, () =>
-      run(process.execPath, ['scripts/build-guests.mjs']),
-    );
-  }
-  if (!options['no-portal'] && (await exists('apps/portal/next.config.ts'))) {
+  const guestFiles = [
+    'libs/webassembly/src/guest',
+    'libs/webassembly/sdk/assemblyscript',
+    'scripts/build-guests.mjs',
+    'node_modules/assemblyscript/package.json',
+  ];
+  await step('guest programs', { reads: guestFiles, makes: 'libs/dvos/dist/guest' }, () =>
+    run(process.execPath, ['scripts/build-guests.mjs']),
+  );
+  if (!options['no-portal']) {
     const reads = [
       'apps/portal',
       'libs/input',

@@ -5,10 +5,9 @@
 // the sources.
 import { mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
-import { dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join, relative } from 'node:path';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 
 /** What there is to start of each app (its file in dist/, and the source), and the libraries in it. */
 export const apps = {

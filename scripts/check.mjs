@@ -1,10 +1,9 @@
 // Types, lint and format, import directions, dead code: what CI asks of every change, in parallel.
 // `node scripts/check.mjs --list` names the checks; a name as argument runs only that one.
 import { execFileSync, spawn } from 'node:child_process';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 const bin = (name) => join(root, 'node_modules/.bin', name);
 /** The native compiler checks in a quarter of the time; what reads types as a library still needs TypeScript 6. */
 const tsc = join(root, 'node_modules/typescript-native/bin/tsc');

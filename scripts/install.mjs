@@ -2,20 +2,11 @@
 // One install at a time: a lock file names the process that installs; others wait for it. An install that was interrupted
 // leaves no stamp behind, so the next command repairs it.
 import { spawn } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { setTimeout as sleep } from 'node:timers/promises';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 const wanted = process.argv[2];
 const stamp = join(root, 'node_modules', '.drvs-lock');
 const lock = join(root, '.cache', 'install.lock');
@@ -53,17 +44,14 @@ function isHeld() {
 function take() {
   mkdirSync(dirname(lock), { recursive: true });
   try {
-    const file = openSync(lock, 'wx');
-    writeSync(file, JSON.stringify({ pid: process.pid, startTime: startTime(process.pid) }));
-    closeSync(file);
+    const holder = { pid: process.pid, startTime: startTime(process.pid) };
+    writeFileSync(lock, JSON.stringify(holder), { flag: 'wx' });
     return true;
   } catch (error) {
     if (error.code !== 'EEXIST') throw error;
     return false;
   }
 }
-
-const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 async function acquire() {
   const deadline = Date.now() + WAIT_MS;

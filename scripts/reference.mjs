@@ -1,10 +1,9 @@
 // Writes again what is printed from the code and kept in the repository: the description of REST, the SDL, the reference
 // of the API and of the command line. The tests that hold these files to the code do the writing (UPDATE_SCHEMA=1).
 import { spawnSync } from 'node:child_process';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 const tests = [
   'apps/api/src/print-openapi.test.ts',
   'apps/api/src/server/graphql/print-schema.test.ts',

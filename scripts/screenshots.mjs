@@ -7,14 +7,13 @@
 //
 // The pictures of a job and of a notebook need root, and fetch their software from conda-forge.
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
 import { startStack } from '../test/bench/support/stack.mjs';
 import { addLinuxDrvm, fillCampus, NODES } from './campus.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 const { values: options } = parseArgs({
   options: {
     all: { type: 'string' },

@@ -33,9 +33,6 @@ async function main() {
         if (asked < seeds) worker.postMessage(first + asked++);
         else worker.terminate();
       };
-      worker.on('error', (error) => {
-        throw error;
-      });
       worker.on('message', (report) => {
         if (report.violations.length > 0) broken(report);
         for (const [name, count] of Object.entries({ events: report.events, ...report.counters }))

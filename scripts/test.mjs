@@ -15,8 +15,7 @@
 import { spawn } from 'node:child_process';
 import { glob, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
-import { basename, dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { basename, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { affectedTests, changedFiles } from '../test/runner/affected.mjs';
 import { isLabOnly, isResized, LAB_PARTS, partsOf, runsInLab } from '../test/runner/lab.mjs';
@@ -26,7 +25,7 @@ import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
 import { RELEASES } from './releases.mjs';
 import { allRequirements, installLine, installRequirements } from './test-setup.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(import.meta.dirname, '..');
 /** More workers than this only wait for each other's databases. */
 const WORKERS_MAX = 8;
 /** Behind UTC, as many sites are: code that assumes UTC fails here. TEST_TZ names another zone. */

@@ -2,11 +2,9 @@
 //
 //   npm run deb -- [--output FOLDER] [--revision N] [--fast] [--programs tested|untested|none]
 import { execFile, execFileSync } from 'node:child_process';
-import { realpathSync } from 'node:fs';
-import { chmod, copyFile, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, mkdtempDisposable, rename, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { packagesWith } from './deb-contents.mjs';
@@ -14,7 +12,7 @@ import { PACKAGED_PROGRAMS, packPrograms } from './programs.mjs';
 import { manifestOf, stage } from './runtime.mjs';
 import { standaloneNode } from './standalone-node.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const root = join(import.meta.dirname, '../..');
 const MAINTAINER = `${process.env.DEBFULLNAME || 'The DRVS authors'} <${process.env.DEBEMAIL || 'drvs@example.org'}>`;
 
 /**
@@ -63,23 +61,20 @@ export async function buildPackages({
     // In Debian's order, only a tilde sorts a pre-release before its release.
     const version = `${contents.version.replace('-', '~')}-${revision}`;
     const architecture = contents.isPortable ? 'all' : host;
-    const tree = await mkdtemp(join(tmpdir(), `${name}-`));
-    try {
-      if (contents.part === 'agent' && programs !== 'none') {
-        const options = { isCached: isFast, allowsUntested: programs === 'untested' };
-        const { libc } = await packPrograms(join(tree, PACKAGED_PROGRAMS), options);
-        contents.depends = contents.depends.replace(/libc6 \(.*?\)/, `libc6 (>= ${libc})`);
-      }
-      await fill(tree, name, version, contents);
-      await writeControl(tree, { name, version, architecture }, contents);
-      const file = join(output, `${name}_${version}_${architecture}.deb`);
-      const compression = isFast ? ['-Zzstd', '-z1'] : ['-Zxz'];
-      await run('dpkg-deb', '--root-owner-group', ...compression, '--build', tree, `${file}.part`);
-      await rename(`${file}.part`, file);
-      files[name] = file;
-    } finally {
-      await rm(tree, { recursive: true, force: true });
+    await using temporary = await mkdtempDisposable(join(tmpdir(), `${name}-`));
+    const tree = temporary.path;
+    if (contents.part === 'agent' && programs !== 'none') {
+      const options = { isCached: isFast, allowsUntested: programs === 'untested' };
+      const { libc } = await packPrograms(join(tree, PACKAGED_PROGRAMS), options);
+      contents.depends = contents.depends.replace(/libc6 \(.*?\)/, `libc6 (>= ${libc})`);
     }
+    await fill(tree, name, version, contents);
+    await writeControl(tree, { name, version, architecture }, contents);
+    const file = join(output, `${name}_${version}_${architecture}.deb`);
+    const compression = isFast ? ['-Zzstd', '-z1'] : ['-Zxz'];
+    await run('dpkg-deb', '--root-owner-group', ...compression, '--build', tree, `${file}.part`);
+    await rename(`${file}.part`, file);
+    files[name] = file;
   }
   return files;
 }
@@ -159,7 +154,7 @@ async function main() {
   console.log(Object.values(files).join('\n'));
 }
 
-if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   await main().catch((error) => {
     console.error(error.message);
     process.exitCode = 1;

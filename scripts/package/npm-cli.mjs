@@ -1,13 +1,12 @@
 // The package @drvs/cli: the command line alone. The build leaves it beside the bundle, where the API serves it from.
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { CLI_PACKAGE, manifestOf, withImports } from './runtime.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const root = join(import.meta.dirname, '../..');
 /** The time that npm gives all files, so that the same contents make the same archive. */
 const MODIFIED_AT = new Date('1985-10-26T08:15:00Z');
 

@@ -1,20 +1,19 @@
 // The package @drvs/client: JavaScript and declarations. @drvs/contracts is not a package of its own, so it is included.
 import { execFile } from 'node:child_process';
-import { glob, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { glob, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { manifestOf } from './runtime.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const root = join(import.meta.dirname, '../..');
 
 /**
  * @param {string[]} entries source files
  * @param {string} target gets a folder for each library
  */
 async function compile(entries, target) {
-  const folder = await mkdtemp(join(tmpdir(), 'drvs-client-'));
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'drvs-client-'));
   const compilerOptions = {
     noEmit: false,
     noCheck: true,
@@ -23,16 +22,12 @@ async function compile(entries, target) {
     outDir: target,
     typeRoots: [join(root, 'node_modules/@types')],
   };
-  try {
-    const config = { extends: join(root, 'tsconfig.json'), compilerOptions, include: [], files: entries };
-    await writeFile(join(folder, 'tsconfig.json'), JSON.stringify(config));
-    const tsc = join(root, 'node_modules/typescript-native/bin/tsc');
-    await promisify(execFile)(process.execPath, [tsc, '-p', folder]).catch((error) => {
-      throw new Error(`@drvs/client does not compile:\n${error.stdout}${error.stderr}`);
-    });
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  const config = { extends: join(root, 'tsconfig.json'), compilerOptions, include: [], files: entries };
+  await writeFile(join(folder.path, 'tsconfig.json'), JSON.stringify(config));
+  const tsc = join(root, 'node_modules/typescript-native/bin/tsc');
+  await promisify(execFile)(process.execPath, [tsc, '-p', folder.path]).catch((error) => {
+    throw new Error(`@drvs/client does not compile:\n${error.stdout}${error.stderr}`);
+  });
 }
 
 /** @param {string} folder gets the package's files */

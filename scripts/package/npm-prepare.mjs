@@ -2,11 +2,10 @@
 // `npm ci` or `npm install`, which must not start a build. It may run before any package is installed.
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { stage } from './runtime.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const root = join(import.meta.dirname, '../..');
 const { env } = process;
 
 /** @param {string | undefined} path */

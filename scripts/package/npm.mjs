@@ -2,15 +2,14 @@
 //
 //   node scripts/package/npm.mjs [FOLDER]     default: the current folder; `npm run package` builds first
 import { execFile } from 'node:child_process';
-import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join, resolve } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { stageClient } from './npm-client.mjs';
 import { CLI_PACKAGE, manifestOf, stage } from './runtime.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const root = join(import.meta.dirname, '../..');
 
 /**
  * @param {string} target the folder for the tarball
@@ -19,16 +18,12 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
  * @returns {Promise<string>} the tarball
  */
 async function pack(target, files, fill) {
-  const folder = await mkdtemp(join(tmpdir(), 'drvs-pack-'));
-  try {
-    for (const name of files) await copyFile(join(root, name), join(folder, name));
-    await fill(folder);
-    const args = ['pack', '--ignore-scripts', '--loglevel=error', `--pack-destination=${target}`];
-    const { stdout } = await promisify(execFile)('npm', args, { cwd: folder });
-    return join(target, stdout.trim());
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'drvs-pack-'));
+  for (const name of files) await copyFile(join(root, name), join(folder.path, name));
+  await fill(folder.path);
+  const args = ['pack', '--ignore-scripts', '--loglevel=error', `--pack-destination=${target}`];
+  const { stdout } = await promisify(execFile)('npm', args, { cwd: folder.path });
+  return join(target, stdout.trim());
 }
 
 /** @param {string} target */

@@ -2,7 +2,16 @@
 // apt mirror: runc and micromamba from conda-forge, CRIU from Debian, and the compiled programs of libs/dvos/native.
 // libs/dvos/src/host/program-generations.ts says how an agent finds them.
 import { existsSync } from 'node:fs';
-import { chmod, copyFile, cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  copyFile,
+  cp,
+  mkdir,
+  mkdtempDisposable,
+  readdir,
+  readFile,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 
@@ -23,9 +32,9 @@ const built = (path) => import(new URL(`../../libs/${path}.js`, import.meta.url)
 export async function packPrograms(folder, options = {}) {
   const { installedAt = PACKAGED_PROGRAMS, isCached = false, allowsUntested = false } = options;
   const { programsFolder } = await built('drvmm-core/dist/host/index');
-  const temporary = await mkdtemp(join(tmpdir(), 'drvs-programs-'));
+  await using temporary = await mkdtempDisposable(join(tmpdir(), 'drvs-programs-'));
   // An installation changes the modes of the two folders above it, and /tmp must not be one of them.
-  const downloads = isCached ? programsFolder() : join(temporary, 'programs');
+  const downloads = isCached ? programsFolder() : join(temporary.path, 'programs');
   try {
     await packRunc(downloads, folder, installedAt, allowsUntested);
     await packCriu(downloads, folder, allowsUntested);
@@ -38,8 +47,6 @@ export async function packPrograms(folder, options = {}) {
         'With --programs none, each node fetches and compiles them itself.',
       { cause: error },
     );
-  } finally {
-    await rm(temporary, { recursive: true, force: true });
   }
 }
 

@@ -5,10 +5,9 @@
 import { existsSync } from 'node:fs';
 import { chmod, copyFile, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { apps } from '../bundle.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const root = join(import.meta.dirname, '../..');
 /** The command line as an npm package, which the API serves. */
 export const CLI_PACKAGE = 'apps/cli/dist/drvs-cli.tgz';
 const STANDALONE = 'apps/portal/.next/standalone';

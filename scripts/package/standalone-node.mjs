@@ -6,8 +6,7 @@ import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtempDisposable, readFile, rename, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 export const NODE_VERSION = '26.15.1';
@@ -19,7 +18,7 @@ const NPM_SHA512 = {
 /** A firewall may drop the first request without a response. */
 const CHECKSUMS_WITHIN_MS = 15_000;
 const DOWNLOAD_WITHIN_MS = 10 * 60_000;
-const CACHE = join(dirname(fileURLToPath(import.meta.url)), '../../.cache');
+const CACHE = join(import.meta.dirname, '../../.cache');
 
 const run = promisify(execFile);
 
