@@ -241,7 +241,6 @@ export function findPostmaster(folder: string): Postmaster | null {
 
 /** After a crash of the machine the file may name a pid that is somebody else's now. */
 function isPostgres(pid: number): boolean {
-  if (!existsSync('/proc/self/cmdline')) return true;
   return valueOr(
     () => readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')[0]!.endsWith('postgres'),
     false,

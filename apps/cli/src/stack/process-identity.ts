@@ -3,21 +3,16 @@
  * (clock ticks since boot, field 22 of /proc/PID/stat, see proc(5)).
  */
 
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { poll } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
 export const ProcessIdentity = z.object({ pid: z.int().min(1), startTime: z.string() });
 export type ProcessIdentity = z.infer<typeof ProcessIdentity>;
 
-const hasProc = existsSync('/proc/self/stat');
-
 /** null when there is no such process (a zombie is none: nothing of it runs). */
 function startTimeOf(pid: number): string | null {
   try {
-    if (!hasProc)
-      return execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' }).trim() || null;
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     // The command, in parentheses, may hold anything; the fields after it are counted from its end.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
