@@ -42,11 +42,11 @@ export function repositoryRoot(): string {
 }
 
 /** An installation may be read-only, shared by several users, and replaced by the next version. */
-export function defaultData(root: string, env = process.env): string {
+export function defaultData(root: string): string {
   if (isCheckout(root)) return join(root, '.drvs');
   // The XDG specification says to ignore a relative path.
-  const { XDG_DATA_HOME: data = '' } = env;
-  return join(isAbsolute(data) ? data : join(env.HOME || homedir(), '.local/share'), 'drvs/stack');
+  const { XDG_DATA_HOME: data = '', HOME: home } = process.env;
+  return join(isAbsolute(data) ? data : join(home || homedir(), '.local/share'), 'drvs/stack');
 }
 
 export function assertLinux(): void {

@@ -1,16 +1,11 @@
 import { connect } from 'node:net';
 import type { WitnessMark } from '@drvs/contracts';
 
-/** What error of connect(2) says about the other side. */
+/** What error of connect(2) says about the other side. Any other error means `unreachable`. */
 const MET: Readonly<Record<string, WitnessMark['met']>> = {
   ECONNREFUSED: 'refused',
   ECONNRESET: 'refused',
   ETIMEDOUT: 'timed-out',
-  EHOSTUNREACH: 'unreachable',
-  ENETUNREACH: 'unreachable',
-  EHOSTDOWN: 'unreachable',
-  ENOTFOUND: 'unreachable',
-  EAI_AGAIN: 'unreachable',
 };
 
 /** Tries to open a connection and closes it at once; not a byte is sent. */

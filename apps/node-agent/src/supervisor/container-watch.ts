@@ -138,7 +138,6 @@ export class ContainerWatch {
       try {
         this.#adoption = isFirst ? this.process.adopt(aborted) : null;
         this.running = (await this.#adoption) ?? (await this.#launch(aborted));
-        isFirst = false;
         end = await this.#monitor(this.running, aborted);
       } catch (error) {
         if (aborted.aborted) return;

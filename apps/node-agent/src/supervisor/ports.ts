@@ -22,14 +22,13 @@ export class PortHolder {
   constructor(
     private readonly host: string,
     private readonly range: PortRange,
-    private readonly random: () => number = Math.random,
   ) {}
 
   /** @param taken ports that this agent has given to DRVMs, also to stopped ones. */
   async choose(taken: ReadonlySet<number>): Promise<number> {
     const count = this.range.last - this.range.first + 1;
     for (let tries = 0; tries < MAX_TRIES; tries++) {
-      const port = this.range.first + Math.floor(this.random() * count);
+      const port = this.range.first + Math.floor(Math.random() * count);
       if (!taken.has(port) && !this.#held.has(port) && (await this.hold(port))) return port;
     }
     throw new DrvsError(

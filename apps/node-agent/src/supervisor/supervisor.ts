@@ -252,7 +252,7 @@ export class Supervisor {
   }
 
   /** Stops every container; the next agent starts those again that are wanted. */
-  async park(graceMs: number, options?: { isAlone: boolean }): Promise<void> {
-    await Promise.all([...this.#containers.values()].map((container) => container.park(graceMs, options)));
+  async park(graceMs: number): Promise<void> {
+    await Promise.all([...this.#containers.values()].map((container) => container.park(graceMs)));
   }
 }

@@ -6,8 +6,7 @@ const HOST = '/proc/pressure';
 const RESOURCES = ['cpu', 'memory', 'io'] as const;
 
 /** How much something waited for CPU, memory and disk on this host, by the kernel (PSI). Null where it does not say. */
-export const hostPressure = (folder = HOST): Pressure | null =>
-  readPressure((resource) => join(folder, resource));
+export const hostPressure = (): Pressure | null => readPressure((resource) => join(HOST, resource));
 
 /** The same of what runs in a control group. Version 2 alone counts it. */
 export const groupPressure = (folder: string): Pressure | null =>
