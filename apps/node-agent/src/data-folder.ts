@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { DrvsError, NodeKind } from '@drvs/contracts';
+import { DrvsError, NodeKind, valueOr } from '@drvs/contracts';
 import { StateFile, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { claimForVersion } from './folder-version.js';
@@ -137,12 +137,8 @@ async function takeLock(path: string): Promise<Server> {
 }
 
 function holder(path: string): string {
-  try {
-    const { pid } = JSON.parse(readFileSync(join(path, 'agent.json'), 'utf8')) as { pid: number };
-    return ` (process ${pid})`;
-  } catch {
-    return '';
-  }
+  const read = () => JSON.parse(readFileSync(join(path, 'agent.json'), 'utf8')) as { pid: number };
+  return valueOr(() => ` (process ${read().pid})`, '');
 }
 
 /** As the agent of this folder last saw them. None if it is of an earlier release, or could not write. */

@@ -17,9 +17,9 @@ export async function startProcess(
   request: RouteBody<'post', '/drvms/{drvm}/processes'> & { requestKey: string },
   tickMs = TICK_MS,
 ): Promise<RouteResponse<'post', '/drvms/{drvm}/processes'>> {
-  const progress = shell.progress();
+  using progress = shell.progress();
   let ticks = 0;
-  const timer = setInterval(() => {
+  using _ = setInterval(() => {
     const seconds = Math.round((++ticks * tickMs) / 1_000);
     const text =
       request.name === undefined
@@ -28,15 +28,10 @@ export async function startProcess(
     progress.show(text);
     if (ticks % LOG_EVERY_TICKS === 0 && !shell.stderr.isTTY) shell.note(`drvs: ${text}`);
   }, tickMs);
-  try {
-    return await api.post('/drvms/{drvm}/processes', {
-      drvm,
-      body: request,
-      idempotencyKey: request.requestKey,
-      isSubmission: true,
-    });
-  } finally {
-    clearInterval(timer);
-    progress.clear();
-  }
+  return await api.post('/drvms/{drvm}/processes', {
+    drvm,
+    body: request,
+    idempotencyKey: request.requestKey,
+    isSubmission: true,
+  });
 }

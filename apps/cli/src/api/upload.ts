@@ -23,15 +23,11 @@ export async function statInside(api: ApiClient, drvm: string, path: string): Pr
   try {
     return (await api.get('/drvms/{drvm}/files', { drvm, query: { path, stat: true } })) as FileStat;
   } catch (error) {
-    if (error instanceof DrvsError && error.code === 'NotFound' && (await exists(api, drvm))) return null;
-    throw error;
+    if (!(error instanceof DrvsError && error.code === 'NotFound')) throw error;
+    // "No such file" and "no such DRVM" have the same code. This throws when there is no such DRVM.
+    await api.get('/drvms/{drvm}', { drvm });
+    return null;
   }
-}
-
-/** Distinguishes "no such file" from "no such DRVM", which have the same code. @throws when there is no such DRVM */
-async function exists(api: ApiClient, drvm: string): Promise<boolean> {
-  await api.get('/drvms/{drvm}', { drvm });
-  return true;
 }
 
 /** @throws Failure when something is there that cannot be uploaded */

@@ -53,12 +53,8 @@ async function ask(shell: Shell, { path, key }: Listing): Promise<string[] | nul
     );
     return items.map((item) => String(item[key] ?? '')).filter((name) => name !== '');
   };
-  try {
-    const withinMs = Number(shell.env.DRVS_COMPLETION_WAIT_MS) || RESPONSE_TIMEOUT_MS;
-    return (await within(withinMs, fetchNames())) ?? null;
-  } catch {
-    return null;
-  }
+  const withinMs = Number(shell.env.DRVS_COMPLETION_WAIT_MS) || RESPONSE_TIMEOUT_MS;
+  return (await within(withinMs, fetchNames()).catch(() => null)) ?? null;
 }
 
 /** Per address, secret and list: one user's names are not another's. */

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { SuspendRequest } from '@drvs/contracts';
+import { type SuspendRequest, valueOr } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
@@ -138,19 +138,12 @@ async function stopWithoutSupervisor(
 function markedProcesses(root: string): ProcessIdentity[] {
   const mark = `${STACK_MARK}=${root}\0`;
   const found: ProcessIdentity[] = [];
-  let entries: string[] = [];
-  try {
-    entries = readdirSync('/proc');
-  } catch {
-    return found; // No /proc: only what is recorded is known.
-  }
-  for (const entry of entries) {
+  // Without /proc, only what is recorded is known.
+  for (const entry of valueOr(() => readdirSync('/proc'), [])) {
     if (!/^\d+$/.test(entry) || Number(entry) === process.pid) continue;
-    try {
-      if (!`${readFileSync(`/proc/${entry}/environ`, 'utf8')}\0`.includes(mark)) continue;
-    } catch {
-      continue; // Another user's, or gone.
-    }
+    // The read fails for another user's process, and for one that is gone.
+    const environment = valueOr(() => readFileSync(`/proc/${entry}/environ`, 'utf8'), '');
+    if (!`${environment}\0`.includes(mark)) continue;
     const identity = identify(Number(entry));
     if (identity) found.push(identity);
   }

@@ -6,6 +6,8 @@
  * is killed leaves them running, and the next one takes them up as they are.
  */
 
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DataFolder } from './data-folder.js';
 import { type LocalNodes, readSwitchedOff, writeSwitchedOff } from './local-power.js';
@@ -28,8 +30,6 @@ const STEADY_MS = 60_000;
 /** A part that dies this often before it was ever healthy will not come up: the start is given up. */
 const START_ATTEMPTS = 3;
 const ROTATE_MS = 30_000;
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** How long to wait before the n-th restart in a row (1, 2, …). */
 export const pauseBefore = (failures: number): number =>
@@ -227,15 +227,11 @@ export async function stopPart(
   const launch = part.afterStop?.();
   if (!launch) return;
   const child = spawnLogged(folder.logOf(part.name), launch);
-  const timer = setTimeout(
+  using _ = setTimeout(
     () => child.kill('SIGKILL'),
     AFTER_STOP_MS + longestGuestStopMs(folder.node(part.name)),
   );
-  const code = await new Promise<number | null>((resolve) => {
-    child.on('error', () => resolve(null));
-    child.on('exit', resolve);
-  });
-  clearTimeout(timer);
+  const [code] = await once(child, 'exit').catch(() => [null]);
   if (code !== 0) report(`the containers of ${part.name} were not all stopped (exit ${code}): see its log`);
 }
 
@@ -319,20 +315,16 @@ export class Supervisor implements LocalNodes {
     this.#changed();
     const byName = new Map(this.#keepers.map((keeper) => [keeper.part.name, keeper]));
     const isReady = (name: string): boolean => byName.get(name)?.status.state === 'healthy';
-    const rotating = setInterval(() => {
+    using _ = setInterval(() => {
       for (const name of [...byName.keys(), 'supervisor']) {
         rotate(this.folder.logOf(name)).catch((error: Error) =>
           this.report(`log of ${name}: ${error.message}`),
         );
       }
     }, ROTATE_MS);
-    try {
-      await Promise.all(this.#keepers.map((keeper) => keeper.run(isReady)));
-      // All keepers have returned: either each was stopped, or some gave up and the others go on until stop().
-      while (!this.#isStopping) await sleep(WATCH_MS);
-    } finally {
-      clearInterval(rotating);
-    }
+    await Promise.all(this.#keepers.map((keeper) => keeper.run(isReady)));
+    // All keepers have returned: either each was stopped, or some gave up and the others go on until stop().
+    while (!this.#isStopping) await sleep(WATCH_MS);
   }
 
   async stop(): Promise<void> {

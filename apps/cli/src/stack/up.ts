@@ -4,6 +4,7 @@
  */
 
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
@@ -370,10 +371,7 @@ async function build(shell: Shell, root: string, options: UpOptions): Promise<vo
     child.kill(signal);
     shell.exit(EXIT_INTERRUPTED);
   });
-  const code = await new Promise<number | null>((resolve, reject) => {
-    child.on('error', reject);
-    child.on('close', resolve);
-  });
+  const [code] = await once(child, 'close');
   if (code !== 0) throw new Failure('BuildFailed', 'the build failed', { hint: 'See the lines above.' });
   const missing = [
     programs(root).api,
@@ -394,16 +392,12 @@ async function startSupervisor(
     detached: true,
     env: { ...process.env, [STACK_MARK]: folder.root },
   });
-  let ended = false;
-  child.on('exit', () => {
-    ended = true;
-  });
   child.unref();
   const deadline = new Deadline(SUPERVISOR_WITHIN_MS);
   for (;;) {
     const run = readRunFile(folder);
     if (run && run.supervisor.pid === child.pid) return run.supervisor;
-    if (ended || deadline.hasPassed) {
+    if (child.exitCode !== null || child.signalCode !== null || deadline.hasPassed) {
       throw new Failure('StartFailed', 'the supervisor did not start', {
         hint: `See ${folder.logOf('supervisor')}.`,
         details: { log: tail(folder.logOf('supervisor'), 10) },
@@ -507,7 +501,7 @@ async function finish(
   }
   await writeConfig(shell.env, { url, token });
   using api = new ApiClient({ url, token, session: null });
-  const progress = shell.progress();
+  using progress = shell.progress();
   try {
     await waitForDrvms(shell, api, progress);
     if (stack.wantsDemo !== false && stack.demo === null) {
@@ -528,8 +522,6 @@ async function finish(
     shell.note(`warning: the demo could not be set up: ${(error as Error).message}`);
     const { hint } = error as { hint?: string };
     if (hint) shell.note(`hint:    ${hint}`);
-  } finally {
-    progress.clear();
   }
   const password = bootstrap?.password ?? null;
   if (bootstrap && password !== null) {

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import type { NodeLibraries } from '@drvs/contracts';
+import { type NodeLibraries, valueOr } from '@drvs/contracts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -16,10 +16,6 @@ export function hostLibraries(): NodeLibraries {
 
 /** Undefined if the host lacks the program, or if it fails. */
 function versionIn(program: string, args: readonly string[], pattern: RegExp): string | undefined {
-  try {
-    const options = { encoding: 'utf8', timeout: TIMEOUT_MS, killSignal: 'SIGKILL', stdio: 'pipe' } as const;
-    return pattern.exec(execFileSync(program, args, options))?.[1];
-  } catch {
-    return undefined;
-  }
+  const options = { encoding: 'utf8', timeout: TIMEOUT_MS, killSignal: 'SIGKILL', stdio: 'pipe' } as const;
+  return valueOr(() => pattern.exec(execFileSync(program, args, options))?.[1], undefined);
 }

@@ -67,7 +67,7 @@ export class DeviceAccess {
   withdraw(drvmId: string, kept: readonly GivenDevice[]): void {
     const held = this.#held();
     if (held.length === 0) return;
-    const paths = new Set(kept.map(({ path }) => realOr(path)));
+    const paths = new Set(kept.map(({ path }) => valueOr(() => realpathSync(path), path)));
     const rest = held.filter((file) => {
       if (file.drvmId !== drvmId || paths.has(file.path)) return true;
       try {
@@ -130,8 +130,4 @@ function requireAccess(path: string): void {
   } catch {
     accessSync(path, constants.W_OK);
   }
-}
-
-function realOr(path: string): string {
-  return valueOr(() => realpathSync(path), path);
 }

@@ -54,7 +54,7 @@ export async function suspendWithin<T>(
   const late = new DrvsError('Timeout', msg`it was not saved within ${Math.ceil(timeoutMs / 1000)} s`, {
     hint: 'Try again when the DRVM is less busy, or stop it instead.',
   });
-  const timer = setTimeout(() => overdue.abort(late), timeoutMs);
+  using _ = setTimeout(() => overdue.abort(late), timeoutMs);
   const signal = AbortSignal.any([overdue.signal, closed]);
   try {
     return await work(signal);
@@ -64,7 +64,5 @@ export async function suspendWithin<T>(
       texts: { message, hint },
     } = DrvsError.from(signal.aborted ? signal.reason : cause);
     throw new DrvsError(code, msg`${drvm} cannot be suspended: ${message}`, { hint, cause });
-  } finally {
-    clearTimeout(timer);
   }
 }

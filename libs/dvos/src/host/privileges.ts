@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { type Localizable, msg, valueOr } from '@drvs/contracts';
+import { type Localizable, msg } from '@drvs/contracts';
+import { readText } from './sysfs.js';
 
 /**
  * What this agent can do to keep a container apart from the host and from other containers besides control groups:
@@ -104,7 +104,7 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
     notes.push(msg`Containers share the host's namespaces (they see its processes): ${failures[0]}.`);
   }
   const isRoot = process.getuid?.() === 0;
-  const range = userRange(readOr('/proc/self/uid_map', ''));
+  const range = userRange(readText('/proc/self/uid_map') ?? '');
   let hasOwnUsers = false;
   if (isRoot && range) {
     const checks = [
@@ -143,8 +143,4 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
     canGiveUpPrivileges,
     notes,
   };
-}
-
-function readOr(path: string, otherwise: string): string {
-  return valueOr(() => readFileSync(path, 'utf8'), otherwise);
 }

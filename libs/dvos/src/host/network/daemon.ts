@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { valueOr } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
 import { commandInGroup } from '../cgroups/command.js';
@@ -90,12 +91,8 @@ export class Daemon {
   }
 
   #alive(): Stored | null {
-    let stored: Stored;
-    try {
-      stored = JSON.parse(readFileSync(this.#file, 'utf8'));
-    } catch {
-      return null; // Never started.
-    }
+    const stored = valueOr<Stored | null>(() => JSON.parse(readFileSync(this.#file, 'utf8')), null);
+    if (stored === null) return null; // Never started.
     return stored.boot === bootId() && isAlive(stored) ? stored : null;
   }
 }
