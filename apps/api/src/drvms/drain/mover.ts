@@ -171,8 +171,7 @@ export class Mover {
     { pid, to, mode }: Move,
     options: MoveOptions,
   ): Promise<MigrationResult> {
-    const { nodeId, node } = primarySliceOf(drvm);
-    const primary = { id: nodeId, name: node.name };
+    const primary = primarySliceOf(drvm).node;
     const params = { pid, to, mode, requestKey: options.key };
     const endMs = this.clock.nowMs() + options.withinMs + MAX_OVERTIME_MS;
     const overtimeMs = (): number =>

@@ -44,13 +44,11 @@ async function growRunning<M extends 'guest.growDisks' | 'guest.grow'>(
   if (vmSpecOf(drvm) === undefined) return [];
   if (drvm.suspendedAt !== null) return [warnings.ifSuspended];
   if (drvm.wantedState !== 'running') return [];
-  const { nodeId: id, node } = primarySliceOf(drvm);
-  return links
-    .callContainer({ id, name: node.name }, drvm.id, method, params, { timeoutMs: GROW_TIMEOUT_MS })
-    .then(
-      ({ result }) => reviveMessages(result.warnings, result.warningTexts),
-      (error: unknown) => [warnings.ifFailed(DrvsError.from(error).texts.message)],
-    );
+  const { node } = primarySliceOf(drvm);
+  return links.callContainer(node, drvm.id, method, params, { timeoutMs: GROW_TIMEOUT_MS }).then(
+    ({ result }) => reviveMessages(result.warnings, result.warningTexts),
+    (error: unknown) => [warnings.ifFailed(DrvsError.from(error).texts.message)],
+  );
 }
 
 /** A disk cannot shrink again, so this comes after all that can fail. @returns warnings */

@@ -61,9 +61,8 @@ export class MemoryShifts implements BeforeApplicationShutdown {
     const asking = drvm?.slices.find(({ nodeId }) => nodeId === askingNodeId);
     if (asking === undefined) return;
     const respond = async (state: MemoryShiftState): Promise<boolean> => {
-      const node = { id: askingNodeId, name: asking.node.name };
-      return (await this.links.callContainer(node, drvmId, 'memory.answer', { id, state }, CALL)).result
-        .isAwaited;
+      const reply = await this.links.callContainer(asking.node, drvmId, 'memory.answer', { id, state }, CALL);
+      return reply.result.isAwaited;
     };
     // An agent delivers the events that it has kept, however old.
     if (!(await respond('working'))) return;

@@ -19,15 +19,9 @@ export const PrimaryLife = z.object({ index: z.int(), incarnation: z.string() })
 export type PrimaryLife = z.infer<typeof PrimaryLife>;
 
 export async function primaryLifeOf(links: AgentLinks, drvm: SpecifiedDrvm): Promise<PrimaryLife> {
-  const { index, nodeId: id, node } = primarySliceOf(drvm);
+  const { index, node } = primarySliceOf(drvm);
   const options = { timeoutMs: RESPOND_WITHIN_MS };
-  const { result } = await links.callContainer(
-    { id, name: node.name },
-    drvm.id,
-    'container.status',
-    {},
-    options,
-  );
+  const { result } = await links.callContainer(node, drvm.id, 'container.status', {}, options);
   return { index, incarnation: result.incarnation };
 }
 

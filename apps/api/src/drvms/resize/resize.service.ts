@@ -200,8 +200,8 @@ export class ResizeService {
     if (guests)
       throw new DrvsError('InvalidInput', 'the disk of a guest can only grow', { field: 'diskGiB' });
     if (drvm.wantedState !== 'running' || !pooledFiles) return;
-    const { nodeId: id, node } = primarySliceOf(drvm);
-    const { result } = await this.links.callContainer({ id, name: node.name }, drvmId, 'pool.usage', {});
+    const { node } = primarySliceOf(drvm);
+    const { result } = await this.links.callContainer(node, drvmId, 'pool.usage', {});
     // An empty /home takes some space too.
     if (result.usedBytes <= Math.max(diskGiB * GIB, MIB)) return;
     const fits = Math.ceil(result.usedBytes / GIB);
@@ -220,9 +220,8 @@ export class ResizeService {
   async #use(drvmId: string): Promise<Use> {
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     if (drvm?.wantedState !== 'running' || drvm.authorityCertificate === null) return null;
-    const primary = primarySliceOf(drvm);
     const { result } = await this.links.callContainer(
-      { id: primary.nodeId, name: primary.node.name },
+      primarySliceOf(drvm).node,
       drvmId,
       'process.list',
       {},
@@ -398,8 +397,7 @@ function planViewOf(
       const { node, nodeId, reason, why } = slice;
       const action = slice.before === null ? 'comes' : slice.after === null ? 'goes' : 'changes';
       const index = drvm.slices.find((own) => own.nodeId === nodeId)?.index ?? next++;
-      const { cpu, memoryMiB, diskGiB, networkMbps } = toAmounts(slice.after?.guaranteed ?? NO_RESOURCES);
-      const amounts = { cpu, memoryMiB, diskGiB, networkMbps };
+      const amounts = toAmounts(slice.after?.guaranteed ?? NO_RESOURCES);
       const outages = action === 'goes' ? outagesOfLeaving(drvm, { id: nodeId, name: node }) : [];
       return {
         action: ACTIONS[action],

@@ -53,15 +53,9 @@ export class ShiftOperations {
     const { memoryOverheadMiB } = capabilitiesOf(drvm.dvos);
     const options = { timeoutMs: STATUS_TIMEOUT_MS };
     await Promise.allSettled(
-      drvm.slices.map(async ({ nodeId: id, node: { name } }) => {
-        const { result } = await this.links.callContainer(
-          { id, name },
-          drvmId,
-          'container.status',
-          {},
-          options,
-        );
-        use.set(id, memoryOverheadMiB + Math.ceil(result.guestMemoryBytes / MIB));
+      drvm.slices.map(async ({ node }) => {
+        const { result } = await this.links.callContainer(node, drvmId, 'container.status', {}, options);
+        use.set(node.id, memoryOverheadMiB + Math.ceil(result.guestMemoryBytes / MIB));
       }),
     );
     return use;

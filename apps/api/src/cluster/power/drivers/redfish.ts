@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Localizable, messageOf, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, type PowerReading, unread } from './power-driver.js';
-import { type RedfishEndpoint, type RedfishResponse, redfishRequest } from './redfish-client.js';
+import { type RedfishResponse, redfishRequest } from './redfish-client.js';
 
 export const RedfishSettings = z.strictObject({
   host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'must be a host name or an address'),
@@ -58,14 +58,8 @@ const REACHED: Readonly<Record<Wish, readonly unknown[]>> = {
 
 /** Redfish over HTTPS (DMTF DSP0266): reads a ComputerSystem and resets it as the service itself says that it can be. */
 export function redfish(settings: RedfishSettings, password: string | undefined): PowerDriver {
-  const endpoint: RedfishEndpoint = {
-    host: settings.host,
-    port: settings.port,
-    pin: settings.pin,
-    authority: settings.authority,
-  };
   const within = async <T>(signal: AbortSignal, work: (service: Service) => Promise<T>): Promise<T> => {
-    const service = new Service(endpoint, settings, password ?? '', signal);
+    const service = new Service(settings, password ?? '', signal);
     await service.open();
     try {
       return await work(service);
@@ -96,7 +90,6 @@ class Service {
   #root: Resource = {};
 
   constructor(
-    private readonly endpoint: RedfishEndpoint,
     private readonly settings: RedfishSettings,
     private readonly password: string,
     private readonly signal: AbortSignal,
@@ -130,7 +123,7 @@ class Service {
   async close(): Promise<void> {
     if (this.#session === null) return;
     await redfishRequest(
-      this.endpoint,
+      this.settings,
       'DELETE',
       this.#session,
       this.#authorization,
@@ -267,7 +260,7 @@ class Service {
   ): Promise<RedfishResponse> {
     for (let attempt = 1; ; attempt++) {
       const all = { ...this.#authorization, ...headers };
-      const response = await redfishRequest(this.endpoint, method, path, all, body, this.signal);
+      const response = await redfishRequest(this.settings, method, path, all, body, this.signal);
       if (response.status !== 503 || attempt >= BUSY_TRIES) return response;
       const seconds = Math.min(MAX_BUSY_WAIT_S, Math.max(1, Number(response.headers['retry-after']) || 1));
       await delay(seconds * 1_000, undefined, { signal: this.signal });
