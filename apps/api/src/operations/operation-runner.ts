@@ -152,7 +152,7 @@ export class OperationRunner {
       await undone?.(tx);
       await closing?.settle(tx);
       if (!undone) await run.restoreWantedState(tx);
-      await run.noteIn(tx, null, state === 'failed' ? 'error' : 'info', msg`ended: ${state}`);
+      await run.noteIn(tx, state === 'failed' ? 'error' : 'info', msg`ended: ${state}`);
       await recordEvent(tx, {
         ...run.about,
         kind: `operation.${state}`,
@@ -231,13 +231,8 @@ class OperationRun {
     }, LOG_FLUSH_MS);
   }
 
-  async noteIn(
-    tx: Transaction,
-    position: number | null,
-    level: LogLine['level'],
-    text: Localizable,
-  ): Promise<void> {
-    this.note(position, level, text);
+  async noteIn(tx: Transaction, level: LogLine['level'], text: Localizable): Promise<void> {
+    this.note(null, level, text);
     await this.#writeLines(tx, this.#takeLines());
   }
 
@@ -437,7 +432,7 @@ class OperationRun {
     const loss = (await lossOf(tx, id)) ?? known;
     const state = loss ? 'failed' : 'succeeded';
     if (loss) this.note(null, 'error', withCode(loss));
-    await this.noteIn(tx, null, loss ? 'error' : 'info', msg`ended: ${state}`);
+    await this.noteIn(tx, loss ? 'error' : 'info', msg`ended: ${state}`);
     await operationRepository.transition(tx, id, state, {
       progress: 1,
       endedAt: new Date(),

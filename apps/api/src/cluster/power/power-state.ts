@@ -163,11 +163,7 @@ export function advance(
       return stay(record);
     case 'failed':
       if (sight.isHeard && sight.hasInventory) {
-        return come(
-          { ...enter(record, 'on', 'it came back by itself', nowMs), failures: record.failures },
-          null,
-          0,
-        );
+        return come(enter(record, 'on', 'it came back by itself', nowMs));
       }
       return stay(record);
     case 'on':
@@ -178,15 +174,11 @@ export function advance(
 
 function advanceOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
   if (sight.reading === 'off')
-    return come(
-      { ...enter(record, 'off', 'its driver reports that it is off', nowMs), isReadOff: true },
-      null,
-      0,
-    );
+    return come({ ...enter(record, 'off', 'its driver reports that it is off', nowMs), isReadOff: true });
   const wasAsked = record.attempts > 0;
   if (wasAsked && sight.reading === 'unknown' && sight.silentMs >= SILENT_FOR_MS) {
     const reason = msg`it was asked to shut down and has been silent for ${Math.round(sight.silentMs / 1000)} s; its power state cannot be read`;
-    return come(enter(record, 'off', reason, nowMs), null, 0);
+    return come(enter(record, 'off', reason, nowMs));
   }
   if (!wasAsked) return act(record, 'ask-off', limits.gracefulMs);
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
@@ -227,11 +219,10 @@ function advanceJoining(
   limits: PowerLimits,
 ): PowerStep {
   if (sight.isHeard && sight.hasInventory) {
-    return come(
-      { ...enter(record, 'on', 'its agent is connected and has reported its inventory', nowMs), failures: 0 },
-      null,
-      0,
-    );
+    return come({
+      ...enter(record, 'on', 'its agent is connected and has reported its inventory', nowMs),
+      failures: 0,
+    });
   }
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
   if (record.attempts >= MAX_SWITCH_ONS) {
@@ -253,19 +244,19 @@ const act = (record: PowerRecord, action: PowerAction, leftMs: number): PowerSte
   entered: null,
 });
 
-const come = (record: PowerRecord, leftMs: number | null, attempts: number): PowerStep => ({
+const come = (record: PowerRecord, leftMs: number | null = null, attempts = 0): PowerStep => ({
   record: { ...record, leftMs, attempts },
   action: null,
   entered: record.state,
 });
 
 const fail = (record: PowerRecord, reason: Localizable, nowMs: number): PowerStep =>
-  come(enter(record, 'failed', reason, nowMs), null, 0);
+  come(enter(record, 'failed', reason, nowMs));
 
 function failToCome(record: PowerRecord, reason: Localizable, nowMs: number): PowerStep {
   const failures = record.failures + 1;
   const state = failures >= QUARANTINE_AFTER ? 'quarantined' : 'failed';
-  return come({ ...enter(record, state, reason, nowMs), failures }, null, 0);
+  return come({ ...enter(record, state, reason, nowMs), failures });
 }
 
 /**

@@ -341,14 +341,10 @@ export class PowerService {
             sinceMs: Date.now(),
             leftMs: null,
             attempts: 0,
+            ...textFields('reason', 'its power was cut after it was lost'),
+            isReadOff: false,
           };
-          const reason = textFields('reason', 'its power was cut after it was lost');
-          await powerRepository.setState(
-            tx,
-            nodeId,
-            { ...record, ...reason, isReadOff: false },
-            { inventoryAt: null },
-          );
+          await powerRepository.setState(tx, nodeId, record, { inventoryAt: null });
         });
         return { isOff: true, says: msg`${driver.name}: ${detail}` };
       }

@@ -261,10 +261,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     this.#supervise(this.burnIn.checkIfPending(link));
     this.#supervise(this.members.welcome(link));
     const { result } = await link.call('drvm.list', {});
-    await this.#report(link, ofDrvms(result));
-  }
-
-  async #report(link: AgentLink, containers: readonly ContainerState[]): Promise<void> {
+    const containers = ofDrvms(result);
     await this.reports.containers(link.nodeId, { containers, receivedAt: performance.now() });
     await this.reconciliation.compare(link, containers);
   }

@@ -73,7 +73,7 @@ export class Reconciliation {
       if (drvm.isBusy || drvm.state === 'creating' || quarantined.includes(drvm.id)) continue;
       const container = held.get(drvm.id);
       if (container?.host && host !== null && container.host !== host)
-        await this.#readdress(drvm.id, index, container.host);
+        await sliceRepository.setHost(this.database.unrestricted, drvm.id, index, container.host);
       const state = container?.state ?? 'absent';
       const key = `${link.nodeId}/${drvm.id}`;
       if (drvm.state === 'running' && state === 'running') this.#notBefore.delete(drvm.id);
@@ -120,10 +120,6 @@ export class Reconciliation {
     await link
       .call('drvm.stop', { drvmId, graceMs: STOP_GRACE_MS }, { timeoutMs: Number.POSITIVE_INFINITY })
       .catch((error: Error) => this.#logger.warn(`stopping ${drvmId} on ${link.nodeName}: ${error.message}`));
-  }
-
-  async #readdress(drvmId: string, index: number, host: string): Promise<void> {
-    await sliceRepository.setHost(this.database.unrestricted, drvmId, index, host);
   }
 
   async #startAgain(link: AgentLink, drvmId: string, name: string): Promise<void> {

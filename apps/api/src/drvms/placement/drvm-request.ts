@@ -162,7 +162,6 @@ export function planViewOf(
   asked: Pick<SettledDrvm, 'dvos' | 'replicas' | 'guests'>,
   snapshot: readonly NodeSnapshot[],
   isForWholeCluster: boolean,
-  now = new Date(),
 ): PlanView {
   const byId = new Map(snapshot.map((node) => [node.id, node]));
   const free = sumAmounts(snapshot.filter(({ state }) => state === 'up').map((node) => node.free));
@@ -170,7 +169,7 @@ export function planViewOf(
   return {
     id: randomUUID(),
     kind: 'drvm.create',
-    snapshot: now.toISOString(),
+    snapshot: new Date().toISOString(),
     steps: plan.slices.map(({ nodeId, node, index, amounts, reason, why }) => {
       const before = byId.get(nodeId)?.free;
       const left =

@@ -171,7 +171,6 @@ function advanceSuspect(
       record,
       msg`the API hears less than half of the nodes: it may itself be the one that is cut off`,
       node,
-      nowMs,
     );
   }
   const { verdict } = sight;
@@ -184,20 +183,15 @@ function advanceSuspect(
   }
   if (verdict === null)
     return record.leftMs === 0 ? { ...stay(record), actions: ['ask-witnesses'] } : stay(record);
-  return waits(
-    record,
-    verdict.is === 'lost' ? msg`it is given a moment to come back` : verdict.reason,
-    node,
-    nowMs,
-  );
+  return waits(record, verdict.is === 'lost' ? msg`it is given a moment to come back` : verdict.reason, node);
 }
 
 /** Still suspect, and the witnesses are asked again later. Only what is new is reported. */
-function waits(record: FailureRecord, reason: Localizable, node: string, nowMs: number): FailureStep {
+function waits(record: FailureRecord, reason: Localizable, node: string): FailureStep {
   const isNew = record.reason !== String(reason);
   const leftMs = record.leftMs === 0 ? ASK_AGAIN_MS : record.leftMs;
   return {
-    record: { ...record, ...textFields('reason', reason), leftMs, lookedAtMs: nowMs },
+    record: { ...record, ...textFields('reason', reason), leftMs },
     actions: record.leftMs === 0 ? ['ask-witnesses'] : [],
     event: isNew ? { kind: 'node.suspect', text: `${node} is still only suspected: ${reason}` } : null,
   };

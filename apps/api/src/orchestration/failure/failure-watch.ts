@@ -180,7 +180,7 @@ export class FailureWatch extends RecurringService {
         isApiAlone,
         verdict: findings?.verdict ?? null,
         fence: findings?.fence ?? null,
-        canFence: record.phase === 'confirmed' && (await this.#canFence(node.id)),
+        canFence: record.phase === 'confirmed' && (await this.power.driver(node.id)).driver.canCut,
         evacuation: await this.#evacuation(failure),
         isEmpty: node._count.slices === 0,
       },
@@ -273,11 +273,6 @@ export class FailureWatch extends RecurringService {
     if (!operation) return null;
     if (operation.state === 'queued' || operation.state === 'running') return 'under-way';
     return operation.state === 'succeeded' ? 'succeeded' : 'failed';
-  }
-
-  async #canFence(nodeId: string): Promise<boolean> {
-    const { driver } = await this.power.driver(nodeId);
-    return driver.canCut;
   }
 
   #warn(error: unknown): void {

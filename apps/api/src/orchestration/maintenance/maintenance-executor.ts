@@ -432,7 +432,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       nodes: nodes.map((node) => {
         const own = (action: MaintenanceAction): OperationStep | undefined => {
           const step = steps.find(
-            (one) => one.action === action && (one.nodes ?? []).some(({ id }) => id === node.id),
+            (one) => one.action === action && one.nodes.some(({ id }) => id === node.id),
           );
           return step && rows[step.position];
         };

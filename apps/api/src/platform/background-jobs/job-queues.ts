@@ -82,10 +82,10 @@ export class JobQueues {
     return worker;
   }
 
-  /** Waits for the jobs under way of this worker, unless `force`. */
-  async closeWorker(worker: Worker, force = false): Promise<void> {
+  /** Waits for the jobs under way of this worker. */
+  async closeWorker(worker: Worker): Promise<void> {
     this.#workers.delete(worker);
-    await worker.close(force);
+    await worker.close();
   }
 
   async close(): Promise<void> {

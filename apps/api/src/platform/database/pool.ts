@@ -15,11 +15,8 @@ interface PoolSettings extends Omit<pg.PoolConfig, 'options' | 'onConnect'> {
   session?: SessionSettings;
 }
 
-/** A pool of connections. One that breaks while idle is replaced, and reported to `onError`. */
-export function openPool(
-  { session, ...settings }: PoolSettings,
-  onError: (error: Error) => void = () => undefined,
-): pg.Pool {
+/** A pool of connections. One that breaks while idle is replaced. */
+export function openPool({ session, ...settings }: PoolSettings): pg.Pool {
   const pool = new pg.Pool({
     connectionTimeoutMillis: CONNECTION_WAIT_MS,
     idleTimeoutMillis: IDLE_MS,
@@ -30,6 +27,6 @@ export function openPool(
       return configureSession(client, { application_name: settings.application_name, ...session });
     },
   });
-  pool.on('error', onError);
+  pool.on('error', () => undefined);
   return pool;
 }
