@@ -108,7 +108,7 @@ export class DevicesService {
         await requireDeviceQuota(tx, drvm.tenantId, { [device.type]: 1 });
         const { id: deviceId, nodeId } = device;
         await deviceRepository.attach(tx, { deviceId, nodeId, drvmId: drvm.id, tenantId: drvm.tenantId });
-        await this.#record(tx, actor, 'device.attached', drvm, device, 'attached', 'to');
+        await this.#record(tx, actor, 'device.attached', drvm, device);
         return deviceViewOf(await requireDevice(tx, device.id));
       });
       await this.specs.push(id, given.nodeId);
@@ -131,12 +131,9 @@ export class DevicesService {
     const taken = await this.database.system(async (tx) => {
       const drvm = await findDrvm(tx, id);
       const device = await requireDevice(tx, reference);
-      if (!(await deviceRepository.detach(tx, { deviceId: device.id, drvmId: drvm.id }))) {
-        throw new DrvsError('NotFound', msg`${drvm.name} does not have the device ${reference}`, {
-          hint: msg`See \`drvs device list --drvm ${drvm.name}\`.`,
-        });
-      }
-      await this.#record(tx, actor, 'device.detached', drvm, device, 'detached', 'from');
+      if (!(await deviceRepository.detach(tx, { deviceId: device.id, drvmId: drvm.id })))
+        throw notAttached(drvm, reference);
+      await this.#record(tx, actor, 'device.detached', drvm, device);
       return deviceViewOf({ ...device, allocation: null, generation: device.generation + 1 });
     });
     await this.specs.push(id, taken.nodeId);
@@ -155,11 +152,7 @@ export class DevicesService {
       from: await requireDevice(tx, reference),
       onto: await requireDevice(tx, to),
     }));
-    if (from.allocation?.drvmId !== id) {
-      throw new DrvsError('NotFound', msg`${drvm.name} does not have the device ${reference}`, {
-        hint: msg`See \`drvs device list --drvm ${drvm.name}\`.`,
-      });
-    }
+    if (from.allocation?.drvmId !== id) throw notAttached(drvm, reference);
     const [source, target] = [movableOf(from), movableOf(onto)];
     if (from.type !== onto.type) {
       throw new DrvsError('InvalidInput', msg`${to} is of another type than ${reference}`, {
@@ -197,9 +190,8 @@ export class DevicesService {
     kind: 'device.attached' | 'device.detached',
     drvm: { id: string; name: string; tenantId: string; tenant: { name: string } },
     device: DeviceRow,
-    verb: string,
-    preposition: string,
   ): Promise<void> {
+    const [verb, preposition] = kind === 'device.attached' ? ['attached', 'to'] : ['detached', 'from'];
     const what = `${device.node.name}/${device.key}`;
     await recordEvent(tx, {
       kind,
@@ -212,6 +204,11 @@ export class DevicesService {
     await this.audit.append(tx, actor, kind, `drvm/${drvm.name}`, drvm.tenantId, { device: what });
   }
 }
+
+const notAttached = (drvm: { name: string }, reference: string): DrvsError =>
+  new DrvsError('NotFound', msg`${drvm.name} does not have the device ${reference}`, {
+    hint: msg`See \`drvs device list --drvm ${drvm.name}\`.`,
+  });
 
 /** The name that programs know it by, below /dev/host. @throws DrvsError InvalidInput when it cannot move */
 function movableOf(row: DeviceRow): { name: string; sizeBytes: number } {

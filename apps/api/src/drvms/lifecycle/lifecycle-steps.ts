@@ -36,20 +36,16 @@ export interface LifecycleStep extends PlannedStep<Action> {
   shutdownMs?: number;
 }
 
+const START: readonly Phase<Action>[] = [
+  onEachNode('prepare', (node) => msg`prepare the container on ${node}`),
+  once('sign', 'sign the certificates'),
+  onEachNode('start', (node) => msg`start the container on ${node}`),
+  once('await-running', 'wait until all containers run'),
+];
+
 const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
-  'drvm.create': [
-    once('authority', 'create the certificate authority'),
-    onEachNode('prepare', (node) => msg`prepare the container on ${node}`),
-    once('sign', 'sign the certificates'),
-    onEachNode('start', (node) => msg`start the container on ${node}`),
-    once('await-running', 'wait until all containers run'),
-  ],
-  'drvm.start': [
-    onEachNode('prepare', (node) => msg`prepare the container on ${node}`),
-    once('sign', 'sign the certificates'),
-    onEachNode('start', (node) => msg`start the container on ${node}`),
-    once('await-running', 'wait until all containers run'),
-  ],
+  'drvm.create': [once('authority', 'create the certificate authority'), ...START],
+  'drvm.start': START,
   'drvm.stop': [
     onEachNode('stop', (node) => msg`stop the container on ${node}`),
     once('settle-stopped', 'mark the DRVM as stopped'),
@@ -88,9 +84,8 @@ export function lifecycleSteps(
       [once('make-room', 'move to nodes with room'), once('start-moved', 'start the containers')],
       [],
     );
-  if (bootsGuests)
-    return stepsOf([once('boot-guests', 'boot the guests'), PHASES['drvm.start']!.at(-1)!], slices);
-  if (isRestart) return stepsOf([PHASES['drvm.stop']![0]!, ...PHASES['drvm.start']!], slices);
+  if (bootsGuests) return stepsOf([once('boot-guests', 'boot the guests'), START.at(-1)!], slices);
+  if (isRestart) return stepsOf([PHASES['drvm.stop']![0]!, ...START], slices);
   if (storageOnly) return stepsOf([...PHASES['drvm.create']!, ...PHASES['drvm.stop']!], slices);
   return stepsOf(PHASES[kind] ?? [], slices);
 }

@@ -155,12 +155,10 @@ export class SliceDrain {
       // The files may have moved although the response was lost.
       await this.work.primaryStatus(record.drvmId, options);
       const drvm = await this.work.drvm(record.drvmId);
-      const from = drvm.slices.find(({ id }) => id === sliceId)?.node.name;
-      const to = drvm.slices.find(({ id }) => id === sourceId)?.node.name;
-      if (from === undefined || to === undefined) return;
       const source = drvm.slices.find(({ id }) => id === sourceId);
       const target = drvm.slices.find(({ id }) => id === sliceId);
-      if (source && !pids && target?.index === drvm.homeIndex)
+      if (!source || !target) return;
+      if (!pids && target.index === drvm.homeIndex)
         await this.work.movePrimary(drvm, source.index, `${record.id}.back`, options);
       if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
       const processes = await this.work.processes(record.drvmId, options);
@@ -169,7 +167,7 @@ export class SliceDrain {
         await delay(ROUND_PAUSE_MS, undefined, { signal: options.signal });
         continue;
       }
-      const back = between(from, to, pids);
+      const back = between(target.node.name, source.node.name, pids);
       if (back(processes).size === 0) return;
       const { stuck } = await this.mover.moveAll(drvm.id, back, options);
       if (stuck[0]) throw stuck[0].error;

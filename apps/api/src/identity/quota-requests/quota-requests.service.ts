@@ -21,7 +21,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import { keyset, PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
+import { fromAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { AMOUNT_TEXT } from '../tenants/quota.js';
 import { MAX_AMOUNT, tenantRepository } from '../tenants/tenant.repository.js';
 import { findTenant, quotaOf } from '../tenants/tenants.service.js';
@@ -94,7 +94,7 @@ export class QuotaRequestsService {
         field: 'tenant',
         hint: 'Name the department that needs more.',
       });
-    const asked = columnsOf(more);
+    const asked = fromAmounts(more);
     if (RESOURCE_CLASSES.every((name) => asked[name] === 0))
       throw new DrvsError('InvalidInput', 'no increase is requested', {
         field: 'more',
@@ -139,7 +139,7 @@ export class QuotaRequestsService {
     requirePermission(actor, 'quota:decide');
     return this.#decide(actor, id, async (tx, request) => {
       const asked = moreOf(request);
-      const given = granted === undefined ? asked : columnsOf(granted);
+      const given = granted === undefined ? asked : fromAmounts(granted);
       const above = RESOURCE_CLASSES.filter((name) => given[name] > asked[name]);
       if (above.length > 0)
         throw new DrvsError('InvalidInput', msg`more ${above.join(', ')} than was requested`, {
@@ -243,8 +243,6 @@ async function find(tx: Transaction, id: string): Promise<Row> {
   if (row) return row;
   throw new DrvsError('NotFound', msg`there is no request ${id}`, { hint: 'See `drvs quota list`.' });
 }
-
-const columnsOf = ({ cpu, ...rest }: Amounts): ResourceAmounts => ({ cpuMilli: cpuToMilli(cpu), ...rest });
 
 const moreOf = (row: QuotaRequest): ResourceAmounts => ({
   cpuMilli: row.moreCpuMilli,

@@ -154,11 +154,10 @@ export class PowerAdmin {
     const operationId = await this.database.system(async (tx) => {
       await powerRepository.lock(tx, id);
       await requireAlone(tx, name);
-      const operation = await this.operations.start(tx, {
-        kind: power === 'off' ? 'node.power-off' : 'node.power-on',
+      const request = {
+        kind: `node.power-${power}`,
         subject: `node/${name}`,
         tenantId: null,
-        drvmId: null,
         params: {
           nodeId: id,
           node: name,
@@ -166,12 +165,8 @@ export class PowerAdmin {
           ...(open === undefined ? {} : { reopens: open }),
         },
         actor,
-      });
-      await this.audit.append(tx, actor, `node.power-${power}`, `node/${name}`, null, {
-        operation: operation.id,
-        forced: force !== undefined,
-      });
-      return operation.id;
+      } as const;
+      return this.operations.startAudited(tx, request, { forced: force !== undefined });
     });
     return this.operations.show(actor, operationId);
   }

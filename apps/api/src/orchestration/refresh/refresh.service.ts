@@ -7,7 +7,6 @@ import type { Node } from '../../gen/client.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
-import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import type { RefreshWork } from './refresh-executor.js';
 
@@ -32,12 +31,11 @@ export class RefreshService {
   constructor(
     private readonly database: Database,
     private readonly operations: OperationsService,
-    private readonly audit: AuditService,
   ) {}
 
   async start(actor: Actor, request: RefreshRequest): Promise<OperationView> {
     requirePermission(actor, 'node:write');
-    const { id } = await this.database.system(async (tx) => {
+    const id = await this.database.system(async (tx) => {
       const named: string[] = [];
       for (const reference of request.nodes ?? []) named.push((await findNode(tx, reference)).id);
       const nodes = await tx.node.findMany({
@@ -50,19 +48,8 @@ export class RefreshService {
         allowUntested: request.allowUntested,
       };
       const subject = nodes.length === 1 ? `node/${nodes[0]!.name}` : 'cluster';
-      const operation = await this.operations.start(tx, {
-        kind: 'node.refresh',
-        subject,
-        tenantId: null,
-        drvmId: null,
-        params,
-        actor,
-      });
-      await this.audit.append(tx, actor, 'node.refresh', subject, null, {
-        ...request,
-        operation: operation.id,
-      });
-      return operation;
+      const work = { kind: 'node.refresh', subject, tenantId: null, params, actor } as const;
+      return this.operations.startAudited(tx, work, { ...request });
     });
     return this.operations.show(actor, id);
   }

@@ -58,6 +58,7 @@ export const ScheduleChange = z.strictObject({
 export type ScheduleChange = z.infer<typeof ScheduleChange>;
 
 type Outcome = NonNullable<ScheduleView['lastOutcome']>;
+type Run = Pick<Schedule, 'lastRunAt' | 'lastOperationId'>;
 
 /** When plans are made and carried out by themselves: maintenance windows, consolidation at night. */
 @Injectable()
@@ -207,22 +208,7 @@ export class SchedulesService {
 
   async #perform(row: Schedule, actor: Actor): Promise<void> {
     const { outcome, detail, operationId } = await this.#attempt(row, actor);
-    await this.database.system(async (tx) => {
-      await tx.schedule.updateMany({
-        where: { id: row.id },
-        data: {
-          lastRunAt: new Date(),
-          lastOutcome: outcome,
-          ...textFields('lastDetail', detail),
-          lastOperationId: operationId,
-        },
-      });
-      await recordEvent(tx, {
-        kind: outcome === 'refused' ? 'schedule.refused' : 'schedule.ran',
-        text: `${row.name}: ${detail}`,
-        data: { name: row.name },
-      });
-    });
+    await this.#note(row, outcome, detail, { lastRunAt: new Date(), lastOperationId: operationId });
   }
 
   async #attempt(
@@ -270,13 +256,17 @@ export class SchedulesService {
 
   async #missed(row: Schedule, dueMs: number): Promise<void> {
     const detail = msg`the run due at ${new Date(dueMs).toISOString()} was missed while the scheduler was not running, and is skipped`;
+    await this.#note(row, 'missed', detail);
+  }
+
+  async #note(row: Schedule, outcome: Outcome, detail: Localizable, run?: Run): Promise<void> {
     await this.database.system(async (tx) => {
       await tx.schedule.updateMany({
         where: { id: row.id },
-        data: { lastOutcome: 'missed', ...textFields('lastDetail', detail) },
+        data: { ...run, lastOutcome: outcome, ...textFields('lastDetail', detail) },
       });
       await recordEvent(tx, {
-        kind: 'schedule.missed',
+        kind: outcome === 'refused' || outcome === 'missed' ? `schedule.${outcome}` : 'schedule.ran',
         text: `${row.name}: ${detail}`,
         data: { name: row.name },
       });
