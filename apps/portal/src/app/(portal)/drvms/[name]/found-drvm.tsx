@@ -12,7 +12,7 @@ import { DrvmHeader, type DrvmTab } from './drvm-header';
 
 const STATE_MS = 3_000;
 
-type Drvm = NonNullable<DrvmDetailQuery['drvm']>;
+export type Drvm = NonNullable<DrvmDetailQuery['drvm']>;
 
 /**
  * A screen of the DRVM that its address names, or in its place why there is none.

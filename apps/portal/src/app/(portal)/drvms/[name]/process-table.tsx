@@ -40,18 +40,8 @@ interface TableProps {
 }
 
 /** Processes of the DRVM whatever their node. */
-export function ProcessTable({
-  drvm,
-  processes,
-  chosenPid,
-  marked,
-  mayChange,
-  mayMigrate,
-  onChoose,
-  onMark,
-  onMigrate,
-  onDragged,
-}: TableProps) {
+export function ProcessTable({ processes, chosenPid, marked, ...shared }: TableProps) {
+  const { drvm, mayChange, mayMigrate } = shared;
   const t = useTranslations('processes');
   const [, kill] = useMutation(KillProcessMutation);
   const [ending, setEnding] = useState<Process>();
@@ -75,16 +65,10 @@ export function ProcessTable({
         {processes.map((process) => (
           <Row
             key={process.pid}
-            drvm={drvm}
+            {...shared}
             process={process}
             isChosen={process.pid === chosenPid}
             isMarked={marked.some(({ pid }) => pid === process.pid)}
-            mayChange={mayChange}
-            mayMigrate={mayMigrate}
-            onChoose={onChoose}
-            onMark={onMark}
-            onMigrate={onMigrate}
-            onDragged={onDragged}
             onEnd={setEnding}
           />
         ))}

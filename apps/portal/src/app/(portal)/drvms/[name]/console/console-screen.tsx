@@ -19,7 +19,7 @@ import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { useKiosk, useKioskHref } from '@/shell/kiosk';
 import { isSuspension } from '../../../../../parts/errors';
 import { Waking } from '../../../../../parts/start-progress';
-import { FoundDrvm } from '../found-drvm';
+import { type Drvm, FoundDrvm } from '../found-drvm';
 import styles from './console.module.css';
 import type { ConsoleState } from './console-socket';
 
@@ -35,24 +35,13 @@ const TerminalView = dynamic(() => import('./terminal-view'), {
 export function ConsoleScreen({ name, id }: { name: string; id: string | null }) {
   return (
     <FoundDrvm name={name} id={id} tab="console">
-      {(drvm) => (
-        <Consoles drvm={drvm.id} name={drvm.name} department={drvm.tenant} isOnDemand={drvm.onDemand} />
-      )}
+      {(drvm) => <Consoles found={drvm} />}
     </FoundDrvm>
   );
 }
 
-function Consoles({
-  drvm,
-  name,
-  department,
-  isOnDemand,
-}: {
-  drvm: string;
-  name: string;
-  department: string;
-  isOnDemand: boolean;
-}) {
+function Consoles({ found }: { found: Drvm }) {
+  const { id: drvm, name, tenant: department, onDemand: isOnDemand } = found;
   const t = useTranslations('console');
   const mayUse = allows(useDrvmAccess(drvm), 'use');
   const isDark = useComputedColorScheme('light') === 'dark';

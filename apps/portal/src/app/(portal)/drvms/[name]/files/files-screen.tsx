@@ -35,7 +35,7 @@ import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { useViewer } from '@/session/session';
-import { FoundDrvm } from '../found-drvm';
+import { type Drvm, FoundDrvm } from '../found-drvm';
 import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
 import { archiveOf, contentOf, remove } from './file-requests';
 import classes from './files.module.css';
@@ -58,16 +58,12 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
     <FoundDrvm name={name} id={id} tab="files">
       {(drvm) => (
         <Files
-          drvm={drvm.id}
-          name={drvm.name}
-          department={drvm.tenant}
+          found={drvm}
           isOnDemand={
             drvm.onDemand &&
             (!!drvm.accounts ||
               !kinds.some((kind) => kind.name === drvm.dvos && kind.pooledFiles && !kind.guests))
           }
-          accounts={drvm.accounts}
-          isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
       )}
@@ -75,23 +71,9 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
   );
 }
 
-function Files({
-  drvm,
-  name,
-  department,
-  isOnDemand,
-  accounts,
-  isStopped,
-  root,
-}: {
-  drvm: string;
-  name: string;
-  department: string;
-  isOnDemand: boolean;
-  accounts?: string | null;
-  isStopped: boolean;
-  root: string;
-}) {
+function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; root: string }) {
+  const { id: drvm, name, tenant: department, accounts } = found;
+  const isStopped = found.state === 'stopped';
   const t = useTranslations('files');
   const { written, choose } = useAddress();
   const viewer = useViewer();
