@@ -57,9 +57,26 @@ const StackFile = z.object({
 });
 export type StackFile = z.infer<typeof StackFile>;
 
-export type DataFolder = ReturnType<typeof dataFolder>;
+export interface DataFolder {
+  root: string;
+  stackFile: string;
+  runFile: string;
+  secrets: string;
+  bootstrapFile: string;
+  databasePasswordFile: string;
+  apiSecretFile: string;
+  adminTokenFile: string;
+  postgres: string;
+  api: string;
+  /** The default backup repository: beside the data, so that it outlives it. */
+  backups: string;
+  pool: string;
+  log: string;
+  node(name: string): string;
+  logOf(part: string): string;
+}
 
-export function dataFolder(path: string) {
+export function dataFolder(path: string): DataFolder {
   const root = resolve(path);
   const secrets = join(root, 'secrets');
   return {
@@ -73,12 +90,11 @@ export function dataFolder(path: string) {
     adminTokenFile: join(secrets, 'admin-token'),
     postgres: join(root, 'postgres'),
     api: join(root, 'api'),
-    /** The default backup repository: beside the data, so that it outlives it. */
     backups: `${root}-backups`,
     pool: join(root, 'pool'),
     log: join(root, 'log'),
-    node: (name: string) => join(root, 'nodes', name),
-    logOf: (part: string) => join(root, 'log', `${part}.log`),
+    node: (name) => join(root, 'nodes', name),
+    logOf: (part) => join(root, 'log', `${part}.log`),
   };
 }
 
