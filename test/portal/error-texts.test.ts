@@ -103,7 +103,7 @@ describe('Errors in Spanish', () => {
     const refusalOf = (hex) => inSpanish(thrownBy(validate, Buffer.from(`0061736d01000000${hex}`, 'hex')));
     expect(refusalOf('')).toBe('El programa no tiene memoria');
     expect(refusalOf('0503010401')).toMatch(/^El programa usa memorias de 64 bits, /);
-    expect(refusalOf('6300')).toMatch(/no es válido: sección desconocida 99$/);
+    expect(refusalOf('6300')).toMatch(/no es válido: unknown section 99$/);
   });
 
   it('translate the notices of an import', () => {

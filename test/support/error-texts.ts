@@ -86,7 +86,6 @@ const SHOWN_IN: Readonly<Record<string, readonly string[]>> = {
     'EXCEPTIONS',
     'REFERENCES',
     'THREADS',
-    'MalformedModule',
   ],
   'libs/webassembly/src/loader/instrument.ts': ['unsupported'],
   'libs/webassembly/src/loader/module.ts': ['UnsupportedInstruction'],

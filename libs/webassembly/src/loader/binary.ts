@@ -1,12 +1,7 @@
 /** WebAssembly's number and string encodings (core specification §5): a bounded reader and a growing writer. */
-import { type Localizable, msg } from '@drvs/contracts';
 
 /** The bytes do not follow the format. Turned into a DrvsError at the loader's entry point. */
-export class MalformedModule extends Error {
-  constructor(readonly text: Localizable) {
-    super(String(text));
-  }
-}
+export class MalformedModule extends Error {}
 
 export class BinaryReader {
   at: number;
@@ -26,7 +21,7 @@ export class BinaryReader {
   }
 
   u8(): number {
-    if (this.at >= this.end) throw new MalformedModule(msg`the module ends too early, at byte ${this.at}`);
+    if (this.at >= this.end) throw new MalformedModule(`the module ends too early, at byte ${this.at}`);
     return this.bytes[this.at++]!;
   }
 
@@ -37,7 +32,7 @@ export class BinaryReader {
     let value = byte & 0x7f;
     let shift = 7;
     do {
-      if (shift > 28) throw new MalformedModule(msg`a number is too long at byte ${this.at}`);
+      if (shift > 28) throw new MalformedModule(`a number is too long at byte ${this.at}`);
       byte = this.u8();
       value |= (byte & 0x7f) << shift;
       shift += 7;
@@ -54,19 +49,19 @@ export class BinaryReader {
       value |= (byte & 0x7f) << shift;
       shift += 7;
       if (byte < 0x80) return shift < 32 && (byte & 0x40) !== 0 ? value | (-1 << shift) : value;
-      if (shift > 28) throw new MalformedModule(msg`a number is too long at byte ${this.at}`);
+      if (shift > 28) throw new MalformedModule(`a number is too long at byte ${this.at}`);
     }
   }
 
   /** Passes over one LEB128 number of up to 64 bits. */
   skipLeb(): void {
     for (let length = 1; this.u8() >= 0x80; length++)
-      if (length === 10) throw new MalformedModule(msg`a number is too long at byte ${this.at}`);
+      if (length === 10) throw new MalformedModule(`a number is too long at byte ${this.at}`);
   }
 
   skip(count: number): void {
     if (count > this.end - this.at)
-      throw new MalformedModule(msg`the module ends too early, at byte ${this.bytes.length}`);
+      throw new MalformedModule(`the module ends too early, at byte ${this.bytes.length}`);
     this.at += count;
   }
 

@@ -1,4 +1,3 @@
-import { type Localizable, msg } from '@drvs/contracts';
 import { type BinaryReader, type BinaryWriter, MalformedModule } from './binary.js';
 
 /** Opcodes that the loader must know by name (core specification, appendix "Index of Instructions"). */
@@ -60,10 +59,10 @@ export const EMPTY_BLOCK = 0x40;
 /** An instruction that the loader refuses; `feature` is its proposal's name, for the error. */
 export class UnsupportedInstruction extends Error {
   constructor(
-    readonly feature: Localizable,
+    readonly feature: string,
     readonly remedy: string,
   ) {
-    super(String(feature));
+    super(feature);
   }
 }
 
@@ -228,10 +227,7 @@ function decodeBulk(reader: BinaryReader, into: Instruction): void {
     case 17:
       throw new UnsupportedInstruction('tables that change at run time', REFERENCES);
     default:
-      throw new UnsupportedInstruction(
-        msg`instruction 0xfc ${into.sub}`,
-        'Compile for plain WebAssembly 2.0.',
-      );
+      throw new UnsupportedInstruction(`instruction 0xfc ${into.sub}`, 'Compile for plain WebAssembly 2.0.');
   }
 }
 
@@ -264,7 +260,7 @@ function refusal(code: number): Error {
       'Use a compiler that brings its own allocator.',
     );
   if (code >= 0xd0 && code <= 0xd6) return new UnsupportedInstruction('reference values', REFERENCES);
-  return new MalformedModule(msg`unknown instruction 0x${code.toString(16)}`);
+  return new MalformedModule(`unknown instruction 0x${code.toString(16)}`);
 }
 
 export const isBulkWrite = ({ code, sub }: Instruction): boolean =>

@@ -1,4 +1,3 @@
-import { msg } from '@drvs/contracts';
 import { BinaryReader, type BinaryWriter, MalformedModule } from './binary.js';
 import { EMPTY_BLOCK, op, requireNumber, UnsupportedInstruction } from './instructions.js';
 import { sectionsOf } from './sections.js';
@@ -82,7 +81,7 @@ export function parseModule(bytes: Uint8Array): ParsedModule {
   for (const [id, content] of sectionsOf(bytes)) readSection(parsed, id, content);
   if (parsed.bodies.length !== parsed.functions.length)
     throw new MalformedModule(
-      msg`${parsed.functions.length} functions are declared, ${parsed.bodies.length} defined`,
+      `${parsed.functions.length} functions are declared, ${parsed.bodies.length} defined`,
     );
   return parsed;
 }
@@ -136,13 +135,13 @@ function readSection(parsed: ParsedModule, id: number, reader: BinaryReader): vo
         'Compile without exceptions (C++: -fno-exceptions; Rust: -C panic=abort).',
       );
     default:
-      throw new MalformedModule(msg`unknown section ${id}`);
+      throw new MalformedModule(`unknown section ${id}`);
   }
 }
 
 function each(reader: BinaryReader, read: () => void): void {
   const count = reader.u32();
-  if (count > MAXIMUM_ITEMS) throw new MalformedModule(msg`a section says that it has ${count} entries`);
+  if (count > MAXIMUM_ITEMS) throw new MalformedModule(`a section says that it has ${count} entries`);
   for (let i = 0; i < count; i++) read();
 }
 
@@ -279,7 +278,7 @@ export function skipConstant(reader: BinaryReader, onFunction: (index: number) =
       reader.u32();
       reader.skip(16);
     } else if (!isExtendedConstant(code))
-      throw new MalformedModule(msg`instruction 0x${code.toString(16)} in a constant`);
+      throw new MalformedModule(`instruction 0x${code.toString(16)} in a constant`);
   }
 }
 
@@ -291,7 +290,7 @@ function readElement(parsed: ParsedModule, reader: BinaryReader): void {
   const start = reader.at;
   const functions: number[] = [];
   const flags = reader.u32();
-  if (flags > 7) throw new MalformedModule(msg`element segment of kind ${flags}`);
+  if (flags > 7) throw new MalformedModule(`element segment of kind ${flags}`);
   const isActive = (flags & 1) === 0;
   if (isActive && (flags & 2) !== 0) reader.u32();
   if (isActive) skipConstant(reader);

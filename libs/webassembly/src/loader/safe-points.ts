@@ -1,4 +1,3 @@
-import { msg } from '@drvs/contracts';
 import { BinaryReader, BinaryWriter, MalformedModule } from './binary.js';
 import type { CallGraph } from './call-graph.js';
 import { bulkOp, decode, EMPTY_BLOCK, Instruction, isBulkWrite, op, writeBlockType } from './instructions.js';
@@ -205,7 +204,7 @@ class BodyWriter {
       this.limitDistance();
       this.takeCharge();
     }
-    if (this.frames.length > 0) throw new MalformedModule(msg`function ${this.index} does not end`);
+    if (this.frames.length > 0) throw new MalformedModule(`function ${this.index} does not end`);
     this.noteDistance();
     this.context.charges[this.index] = this.endCharge;
     return { body: out, unlikely: this.unlikely };
@@ -283,7 +282,7 @@ class BodyWriter {
   private close(): void {
     const { out } = this;
     const frame = this.frames.pop();
-    if (frame === undefined) throw new MalformedModule(msg`function ${this.index} ends twice`);
+    if (frame === undefined) throw new MalformedModule(`function ${this.index} ends twice`);
     if (frame.kind === op.loop) this.loopDepth--;
     if (this.state !== undefined) merge(frame, this.state);
     if (frame.elseState !== undefined) merge(frame, frame.elseState); // an `if` without `else`
@@ -306,7 +305,7 @@ class BodyWriter {
 
   private branch(depth: number): void {
     const frame = this.frames[this.frames.length - 1 - depth];
-    if (frame === undefined) throw new MalformedModule(msg`function ${this.index} branches out of itself`);
+    if (frame === undefined) throw new MalformedModule(`function ${this.index} branches out of itself`);
     if (this.state !== undefined && frame.kind !== op.loop) merge(frame, this.state);
   }
 
@@ -535,7 +534,7 @@ function surveyLoops(context: SafePointContext, index: number, start: number, en
     }
     if (inner !== undefined) inner.instructions++;
   }
-  if (open.length > 0) throw new MalformedModule(msg`function ${index} does not end`);
+  if (open.length > 0) throw new MalformedModule(`function ${index} does not end`);
   for (const plan of plans) {
     if (plan.instructions > STRAIGHT_LIMIT / 4) plan.isExitForm = false;
     plan.weight = Math.min(

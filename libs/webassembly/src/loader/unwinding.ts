@@ -1,4 +1,3 @@
-import { msg } from '@drvs/contracts';
 import { BinaryReader, BinaryWriter, MalformedModule } from './binary.js';
 import { type BranchHints, branchHintsSection, readBranchHints } from './branch-hints.js';
 import { DRVS_MODULE, STACK_MEMORY } from './imports.js';
@@ -518,7 +517,7 @@ class FunctionWriter {
       default: {
         const effect = simpleEffect(instruction);
         if (effect === null)
-          throw new MalformedModule(msg`unknown instruction 0x${instruction.code.toString(16)}`);
+          throw new MalformedModule(`unknown instruction 0x${instruction.code.toString(16)}`);
         this.pop(effect.pops);
         if (effect.pushes !== 0) this.stack.push(effect.pushes);
       }
@@ -528,7 +527,7 @@ class FunctionWriter {
 
   private pop(count: number): void {
     if (this.stack.length < count)
-      throw new MalformedModule(msg`function ${this.index} takes operands that are not there`);
+      throw new MalformedModule(`function ${this.index} takes operands that are not there`);
     this.stack.length -= count;
   }
 
@@ -550,7 +549,7 @@ class FunctionWriter {
   /** Depth, in what is written, of the label of the construct `depth` levels out. */
   private depth(depth: number): number {
     const frame = this.frames[this.frames.length - 1 - depth];
-    if (frame === undefined) throw new MalformedModule(msg`function ${this.index} branches out of itself`);
+    if (frame === undefined) throw new MalformedModule(`function ${this.index} branches out of itself`);
     return this.labels - 1 - frame.label;
   }
 
@@ -691,7 +690,7 @@ class FunctionWriter {
   private spillFrame(frame: Frame): void {
     if (this.stack.length > OPERANDS_MAXIMUM)
       throw new UnsupportedInstruction(
-        msg`more than ${OPERANDS_MAXIMUM} operands at a call`,
+        'too many operands at a call',
         'Split the function into smaller ones.',
       );
     this.spill(frame.height, this.stack.length);

@@ -61,7 +61,7 @@ export function refusal(error: unknown): DrvsError {
       msg`The program uses ${error.feature}, which DRVS cannot move between nodes`,
       error.remedy,
     );
-  if (error instanceof MalformedModule) return damaged(error.text);
+  if (error instanceof MalformedModule) return damaged(error.message);
   return DrvsError.from(error);
 }
 

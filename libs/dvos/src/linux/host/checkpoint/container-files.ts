@@ -31,7 +31,7 @@ export function removedBindObstacle(pids: readonly number[]): Localizable | unde
 export function ownIpcObstacle(pids: readonly number[]): Localizable | undefined {
   const namespaces = new Set(pids.map((pid) => namespaceOf(pid, 'ipc')).filter(Boolean));
   if (namespaces.size <= 1) return undefined;
-  return 'it runs a container with --ipc; it can move once that container has ended, or without that option';
+  return msg`it runs a container with --ipc; it can move once that container has ended, or without that option`;
 }
 
 /** A restore binds by name, and follows links that may be new. So these must be the same afterwards. */
