@@ -6,6 +6,7 @@ import { drainTests } from './jobs/drains.js';
 import { failureTests } from './jobs/failures.js';
 import { growthTests } from './jobs/growth.js';
 import { limitTests } from './jobs/limits.js';
+import { partitionTests } from './jobs/partitions.js';
 import { setUpQueue } from './jobs/queue.js';
 import { stepTests } from './jobs/steps.js';
 import { NODES, SLOW_MS, setUpStack, stack } from './linux-cluster/lab.js';
@@ -27,6 +28,10 @@ describeAsRoot('The job queue', () => {
     describe('against Slurm', comparisonTests);
   });
   describe('on a slice that may borrow', growthTests);
+  describe('with partitions', () => {
+    setUpQueue({ nodes: ['node1', 'node2', 'node3'], cpu: 3, memoryMiB: 1_536 });
+    partitionTests();
+  });
   describe('on three slices of two CPUs', () => {
     setUpQueue({ nodes: ['node1', 'node2', 'node3'], cpu: 6, memoryMiB: 3_072 });
     limitTests();

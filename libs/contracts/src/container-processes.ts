@@ -5,6 +5,7 @@ import { Attach, SupersededOutput } from './attachment.js';
 import { ExitStatus } from './exit-status.js';
 import { MoveCheck } from './linux-checkpoint.js';
 import type { ContainerContracts } from './method-contract.js';
+import { NodeRule } from './queue-policy.js';
 import { LocalizableView } from './views/common.js';
 
 /** The DVOS processes as `ps` shows them. */
@@ -29,6 +30,7 @@ export const ProcessRow = z.object({
     .describe('Those of one group are copies, and belong on different nodes'),
   account: z.string().optional().describe('The personal account that it runs as'),
   job: z.int().optional().describe('The number of the job that it belongs to'),
+  nodeRule: NodeRule.optional().describe('Absent unless its job is restricted to some nodes'),
   reservedBytes: z.number().optional().describe('The memory that its job holds for it'),
   // Only a primary of release 0.5.0 reports it.
   movesWith: z

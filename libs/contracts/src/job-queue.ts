@@ -52,6 +52,11 @@ export const JobRequest = z.object({
   /** The nodes of its first parts. */
   nodes: z.array(z.string()).optional(),
   excludedNodes: z.array(z.string()).optional(),
+  /** An expression of features that each of its nodes must have. */
+  constraint: z.string().optional(),
+  /** The same, for nodes that it takes if they have room. */
+  preference: z.string().optional(),
+  gpuType: z.string().optional(),
 });
 export type JobRequest = z.infer<typeof JobRequest>;
 
@@ -66,6 +71,13 @@ export const JobRow = z
     name: z.string(),
     user: z.string(),
     comment: z.string().nullable(),
+    partition: z
+      .string()
+      .optional()
+      .describe('The one that it runs in, or those that it waits for, separated by commas'),
+    qos: z.string().optional(),
+    constraint: z.string().optional().describe('The features that its nodes must have'),
+    gpuType: z.string().optional(),
     state: z
       .enum([...JobState.options, 'STOPPED'])
       .describe('STOPPED: its disk is full or its user has lost access, and it continues when that changes'),

@@ -8,7 +8,7 @@ import { SliceLoans } from './job-loans.js';
 import { AccountName, Heir, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
 import { DiskBrakes, DiskLimitMiB, MAX_QUOTA_STEPS } from './personal-disk.js';
 import { Project } from './projects.js';
-import { MAX_SCRATCH_MIB, QueuePolicy } from './queue-policy.js';
+import { MAX_SCRATCH_MIB, QueueNode, QueuePolicy } from './queue-policy.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
 export const LINUX_UIDS_PER_DRVM = 65_536;
@@ -57,6 +57,8 @@ export const LinuxSpec = z.object({
   /** The department's images, for `apptainer`. */
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),
+  /** The nodes of its slices, and those that a drain has taken slices from. */
+  nodes: z.array(QueueNode).optional(),
   projects: z.array(Project).optional(),
   /** Of this slice. */
   loans: SliceLoans.optional(),
@@ -313,3 +315,5 @@ export const LinuxServices = {
 
 /** Begins the key of a device that a file of the Container Device Interface describes. Its qualified name follows. */
 export const CDI_PREFIX = 'cdi:';
+/** Begins the trait of a GPU that gives its model, as its driver names it. */
+export const GPU_MODEL_TRAIT = 'model:';

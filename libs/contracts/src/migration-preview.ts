@@ -7,6 +7,7 @@ export const MIGRATION_CHECKS = [
   'not-running',
   'closed',
   'cpu-mismatch',
+  'job-excludes',
   'no-memory',
   'busy',
   'pinned',

@@ -13,6 +13,99 @@ export const License = z.strictObject({
   count: Count,
 });
 
+/** The partition of a DRVM that defines none. */
+export const MAIN_PARTITION = 'main';
+/** The QOS of a job that names none. */
+export const NORMAL_QOS = 'normal';
+/** Slurm's highest priority tier. It bounds the priority of a QOS too. */
+export const MAX_PRIORITY = 65_533;
+
+const Name = z
+  .string()
+  .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, 'expected up to 64 letters, digits, and . _ -')
+  .meta({ example: 'long' });
+const Word = z
+  .string()
+  .regex(/^[\w.:/=-]{1,200}$/, 'expected one word')
+  .meta({ example: 'node1' });
+const Minutes = z.int().min(1).max(MAX_MINUTES);
+const Priority = z.int().min(0).max(MAX_PRIORITY);
+
+/** These apply in addition to the limits of the whole queue. */
+const Terms = z
+  .object({
+    projects: z.array(Word).max(200).describe('The projects that may use it. Absent: all jobs may'),
+    maxMinutes: Minutes.describe('Longest time limit'),
+    maxRunningJobs: Count.describe('Jobs of one person that run in it at once'),
+    maxQueuedJobs: Count.describe('Jobs of one person that wait or run in it'),
+    maxCpus: Count.describe("CPUs of one person's running jobs in it"),
+    maxGpus: Count.describe("GPUs of one person's running jobs in it"),
+  })
+  .partial();
+
+export const Partition = z
+  .strictObject({
+    name: Name,
+    aliases: z.array(Name).max(16).optional().describe('Other names that jobs may use for it'),
+    isDefault: z
+      .boolean()
+      .optional()
+      .describe('It takes the jobs that name no partition. By default the first does'),
+    nodes: z.array(Word).max(1_024).optional().describe('Nodes by name'),
+    features: z
+      .array(Word)
+      .max(16)
+      .optional()
+      .describe('It also has each node with all of these. Without these and `nodes`, it has all nodes'),
+    priorityTier: Priority.optional().describe('Jobs of a higher tier start first. The default is 1'),
+    defaultMinutes: Minutes.optional().describe('Time limit of a job that gives none'),
+    ...Terms.shape,
+  })
+  .describe('A named set of nodes, with limits for the jobs that run in it');
+export type Partition = z.infer<typeof Partition>;
+
+export const Qos = z
+  .strictObject({
+    name: Name,
+    priority: Priority.optional().describe(
+      'Within a tier, jobs of a higher priority start first. The default is 0',
+    ),
+    ...Terms.shape,
+  })
+  .describe('A named set of limits and a priority, which jobs choose with `--qos`');
+export type Qos = z.infer<typeof Qos>;
+
+export const GpuType = z
+  .strictObject({
+    name: z
+      .string()
+      .regex(/^(?=.*[a-z])[a-z0-9][a-z0-9_.-]{0,63}$/, 'expected up to 64 small letters, digits, and . _ -')
+      .meta({ example: 'a100' }),
+    gpus: z.array(Word).min(1).max(1_024).describe('NODE for all GPUs of a node, or NODE/NUMBER for one'),
+  })
+  .describe('Replaces the detected type of some GPUs');
+export type GpuType = z.infer<typeof GpuType>;
+
+/** What the queue knows of a node's hardware. The API derives it, so it does not depend on that node's release. */
+export const QueueNode = z.object({
+  name: z.string(),
+  features: z.array(z.string()),
+  /** Nodes of one group have the same instruction sets. */
+  cpuGroup: z.string().optional(),
+  /** By the key of the device. */
+  gpuTypes: z.record(z.string(), z.string()).optional(),
+});
+export type QueueNode = z.infer<typeof QueueNode>;
+
+export const NodeRule = z
+  .object({
+    partition: z.string().optional(),
+    constraint: z.string().optional().describe('Features, as for `sbatch --constraint`'),
+    excludedNodes: z.array(z.string()).optional(),
+  })
+  .describe('Where a job may run');
+export type NodeRule = z.infer<typeof NodeRule>;
+
 export const QueuePolicy = z
   .strictObject({
     defaultMinutes: z.int().min(1).max(MAX_MINUTES).describe('Time limit of a job that gives none'),
@@ -48,7 +141,27 @@ export const QueuePolicy = z
         'Tasks that start outside the queue get no GPUs. With personal or site accounts they never get any',
       ),
     licenses: z.array(License).max(100).describe('What jobs may ask for with `--licenses`'),
+    partitions: z
+      .array(Partition)
+      .max(64)
+      .describe('Without any, all nodes are one partition, which takes any name'),
+    qos: z
+      .array(Qos)
+      .max(64)
+      .describe('`normal` and `preemptible` always exist, and may be listed to give them limits'),
+    gpuTypes: z.array(GpuType).max(64),
+    keptCpusPerGpu: z
+      .int()
+      .min(0)
+      .max(1_024)
+      .describe(
+        'CPUs, with their share of the memory, that are kept for each free GPU from jobs that fit on nodes without GPUs. The default is 1',
+      ),
   })
   .partial()
   .describe('The rules of a job queue. An absent field sets no limit');
 export type QueuePolicy = z.infer<typeof QueuePolicy>;
+
+export const defaultPartitionOf = <T extends { isDefault?: boolean | null }>(
+  partitions: readonly T[],
+): T | undefined => partitions.find(({ isDefault }) => isDefault) ?? partitions[0];

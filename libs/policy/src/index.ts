@@ -3,6 +3,7 @@ export { planConsolidation } from './consolidate/consolidate.js';
 export { partForTasks } from './drain/divide-slice.js';
 export { listTasks, planDrain } from './drain/drain.js';
 export { planEvacuation } from './evacuate/evacuate.js';
+export { InvalidConstraint, parseConstraint } from './jobs/constraint.js';
 export {
   inPlacingOrder,
   placeGroup,
@@ -12,9 +13,24 @@ export {
   type TaskGroup,
 } from './jobs/empty-slice.js';
 export { expectedWaits } from './jobs/expected-waits.js';
-export { type QueueState, type RunningJob, shareOf, type WaitingJob } from './jobs/job-state.js';
-export { type JobPart, type NodeAmounts, occupy, type PlaceRequest, placeJob } from './jobs/place-job.js';
-export { type Schedule, scheduleJobs } from './jobs/schedule-jobs.js';
+export {
+  countWaiting,
+  type QueueState,
+  type RunningJob,
+  shareOf,
+  type WaitingJob,
+} from './jobs/job-state.js';
+export { exclusionsOf, featuresOf, isInPartition } from './jobs/node-rule.js';
+export {
+  type JobPart,
+  type NodeAmounts,
+  type NodeOffer,
+  occupy,
+  type PlaceRequest,
+  placeJob,
+} from './jobs/place-job.js';
+export { type Quota, QuotaLedger } from './jobs/quotas.js';
+export { nodeSetOf, type Schedule, scheduleJobs } from './jobs/schedule-jobs.js';
 export type { DrainMeasures } from './parking/park.js';
 export type { CandidateSet } from './placement/candidate-search.js';
 export { listCandidates, MAX_CANDIDATES } from './placement/candidates.js';

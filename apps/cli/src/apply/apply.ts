@@ -19,7 +19,10 @@ export interface ApplyOptions {
 export async function apply(shell: Shell, { file: path, dryRun, prune, yes }: ApplyOptions): Promise<void> {
   const name = path === '-' ? 'standard input' : path;
   const file = new ClusterFile(name, await readInputFile(shell, path, MAX_FILE_BYTES));
-  const current = await readCurrent(shell.api);
+  const current = await readCurrent(
+    shell.api,
+    ({ tenant, name }) => !!file.cluster.departments?.[tenant]?.drvms?.[name]?.queue,
+  );
   const all = changesOf(file.cluster, current.cluster);
   const deletions = all.filter(({ action }) => action === 'delete');
   const changes = all.filter(({ action }) => prune || action !== 'delete');
@@ -41,7 +44,7 @@ export async function apply(shell: Shell, { file: path, dryRun, prune, yes }: Ap
 }
 
 export async function exportCluster(shell: Shell): Promise<void> {
-  shell.result(exported(await readCurrent(shell.api)), toYaml);
+  shell.result(exported(await readCurrent(shell.api, ({ owner }) => owner === null)), toYaml);
 }
 
 async function confirm(shell: Shell, deletions: readonly Change[]): Promise<void> {

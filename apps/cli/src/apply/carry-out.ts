@@ -127,9 +127,11 @@ async function setDrvm(shell: Shell, change: Change, wanted: Drvm, current: Curr
     await shell.follow(await api.delete('/drvms/{drvm}', { drvm }));
     return;
   }
+  const others = change.differences.filter(({ key }) => !key.startsWith('queue.'));
   const { owner, shutdownSeconds, firmware, diskBus, networkCard, ...size } = Object.fromEntries(
-    change.differences.map(({ key, to }) => [key, to]),
+    others.map(({ key, to }) => [key, to]),
   ) as Drvm;
+  if (others.length < change.differences.length) await setQueue(shell, drvm, wanted);
   if (owner !== undefined) await api.put('/drvms/{drvm}/owner', { drvm, body: { owner } });
   if (shutdownSeconds ?? firmware ?? diskBus ?? networkCard)
     await api.patch('/drvms/{drvm}/guests', {
@@ -142,7 +144,7 @@ async function setDrvm(shell: Shell, change: Change, wanted: Drvm, current: Curr
 }
 
 async function createDrvm(shell: Shell, { department, name }: Change, wanted: Drvm): Promise<void> {
-  const { template, owner, ...settings } = wanted;
+  const { template, owner, queue, ...settings } = wanted;
   const body = { name, tenant: department!, owner: owner ?? undefined, ...toApi(settings) } as RouteBody<
     'post',
     '/drvms'
@@ -155,6 +157,12 @@ async function createDrvm(shell: Shell, { department, name }: Change, wanted: Dr
       }));
   noteWarnings(shell, created);
   if ('operation' in created) await shell.follow(created.operation);
+  if (queue) await setQueue(shell, `${department}~${name}`, wanted);
+}
+
+async function setQueue({ api }: Shell, drvm: string, { queue }: Drvm): Promise<void> {
+  const current = await api.get('/drvms/{drvm}/job-policy', { drvm });
+  await api.put('/drvms/{drvm}/job-policy', { drvm, body: { ...current, ...queue } });
 }
 
 /** The department's own template comes before a shared one of that name. */

@@ -38,7 +38,10 @@ function differencesOf(wanted: Values, now: Values, prefix = ''): Difference[] {
     const from = Object.hasOwn(now, name) ? now[name] : undefined;
     if (to === undefined) return [];
     if (isValues(to)) return differencesOf(to, isValues(from) ? from : {}, `${prefix}${name}.`);
-    return isMet(to, from) ? [] : [{ key: prefix + name, from: from ?? null, to }];
+    // A list of a queue's policy is replaced as a whole, so a setting that an entry leaves out is removed.
+    const isEqual =
+      prefix === 'queue.' ? isDeepStrictEqual(to, from ?? (Array.isArray(to) ? [] : false)) : isMet(to, from);
+    return isEqual ? [] : [{ key: prefix + name, from: from ?? null, to }];
   });
 }
 

@@ -1,5 +1,12 @@
 /** The file of `drvs apply`: its schema, and the lines that its errors name. Amounts are read as on the command line. */
-import { AccountMode, GuestHardware, PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
+import {
+  AccountMode,
+  GuestHardware,
+  PLANNER_KINDS,
+  PLANNER_MODES,
+  QueuePolicy,
+  ShutdownSeconds,
+} from '@drvs/contracts';
 import {
   InputError,
   parseCpu,
@@ -78,6 +85,7 @@ const Drvm = z.strictObject({
   ...GuestHardware.omit({ cdrom: true }).partial().shape,
   replicas: quoted(z.int().min(1)).optional(),
   onDemand: quoted(z.boolean()).optional(),
+  queue: QueuePolicy.optional(),
 });
 
 const Department = z.strictObject({

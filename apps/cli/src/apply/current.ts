@@ -3,6 +3,7 @@ import {
   type AllocationView,
   DEFAULT_SHUTDOWN_SECONDS,
   type DrvmView,
+  type QueuePolicy,
   type TenantView,
 } from '@drvs/contracts';
 import { stringify } from 'yaml';
@@ -20,7 +21,8 @@ export interface Current {
   drvmIds: ReadonlyMap<string, string>;
 }
 
-export async function readCurrent(api: ApiClient): Promise<Current> {
+/** @param needsQueue whether to read the policy of a DRVM's queue, which costs a request */
+export async function readCurrent(api: ApiClient, needsQueue: (drvm: DrvmView) => boolean): Promise<Current> {
   const { tenant: own } = await api.get('/auth/me');
   const [tenants, { items: templates }, drvms, allocations, planner] = await Promise.all([
     api.list('/tenants'),
@@ -29,6 +31,11 @@ export async function readCurrent(api: ApiClient): Promise<Current> {
     api.list('/allocations'),
     own === null ? api.get('/planner') : undefined,
   ]);
+  const queues = new Map<string, QueuePolicy>();
+  for (const { id } of drvms.filter((drvm) => drvm.dvos === 'linux' && needsQueue(drvm))) {
+    const queue = await api.get('/drvms/{drvm}/job-policy', { drvm: id });
+    if (Object.keys(queue).length > 0) queues.set(id, queue);
+  }
   const slices = Map.groupBy(allocations, ({ drvmId }) => drvmId);
   const templatesOf = (owner: string | null): Record<string, Template> =>
     sorted(
@@ -44,7 +51,10 @@ export async function readCurrent(api: ApiClient): Promise<Current> {
     drvms: sorted(
       drvms
         .filter(({ tenant }) => tenant === view.name)
-        .map((drvm) => [drvm.name, drvmOf(drvm, slices.get(drvm.id) ?? [])]),
+        .map((drvm) => [
+          drvm.name,
+          { ...drvmOf(drvm, slices.get(drvm.id) ?? []), queue: queues.get(drvm.id) },
+        ]),
     ),
   });
   const policy: Policy | undefined = planner && {

@@ -6,11 +6,13 @@ import { formatMiB } from '../quantities.js';
 import { Shell } from '../shell.js';
 import { parseCount } from './runs.js';
 
-const NONE = 'none';
+export const NONE = 'none';
 
 const parseMinutes = (text: string): number => Math.ceil(parseDurationSeconds(text) / 60);
 
-const SETTINGS = {
+export type Setting = readonly [flags: string, description: string, parse: (text: string) => unknown];
+
+export const SETTINGS = {
   defaultMinutes: [
     '--default-time <duration>',
     'time limit of a job that gives none, such as 1h',
@@ -39,32 +41,56 @@ const SETTINGS = {
     parseYesOrNo,
   ],
   licenses: ['--licenses <list>', 'what jobs may ask for with -L, such as matlab:5,ansys:2', parseLicenses],
-} as const satisfies Record<keyof QueuePolicy, readonly [string, string, (text: string) => unknown]>;
+  keptCpusPerGpu: [
+    '--kept-cpus-per-gpu <cpus>',
+    'CPUs that jobs without GPUs leave for each free GPU; 1 by default',
+    parseWhole,
+  ],
+} as const satisfies Record<Exclude<keyof QueuePolicy, 'partitions' | 'qos' | 'gpuTypes'>, Setting>;
+
+/** Gives the command an option for each setting. @returns a function that reads the changed fields; a removed one is undefined */
+export function addSettings(
+  command: Command,
+  settings: Readonly<Record<string, Setting>>,
+): (given: Record<string, unknown>) => Record<string, unknown> {
+  const options = Object.entries(settings).map(([field, [flags, description, parse]]) => {
+    const option = new Option(flags, description).argParser((text) => (text === NONE ? NONE : parse(text)));
+    command.addOption(option);
+    return { field, key: option.attributeName() };
+  });
+  return (given) =>
+    Object.fromEntries(
+      options.flatMap(({ field, key }) =>
+        given[key] === undefined ? [] : [[field, given[key] === NONE ? undefined : given[key]]],
+      ),
+    );
+}
 
 export function registerJobPolicy(jobs: Command, shell: Shell): void {
   const command = jobs
     .command('policy')
     .description(`show or change the rules of a queue; the value ${NONE} removes a rule`)
     .argument('<drvm>');
-  const options = Object.entries(SETTINGS).map(([field, [flags, description, parse]]) => {
-    const option = new Option(flags, description).argParser((text) => (text === NONE ? NONE : parse(text)));
-    command.addOption(option);
-    return { field, key: option.attributeName() };
-  });
+  const changesOf = addSettings(command, SETTINGS);
   command.action(async (drvm: string, given: Record<string, unknown>) => {
-    const changes = options.flatMap(({ field, key }) =>
-      given[key] === undefined ? [] : [[field, given[key] === NONE ? undefined : given[key]]],
-    );
+    const changes = changesOf(given);
     const current = await shell.api.get('/drvms/{drvm}/job-policy', { drvm });
-    const body = { ...current, ...Object.fromEntries(changes) };
+    const body = { ...current, ...changes };
     shell.result(
-      changes.length > 0 ? await shell.api.put('/drvms/{drvm}/job-policy', { drvm, body }) : current,
+      Object.keys(changes).length > 0
+        ? await shell.api.put('/drvms/{drvm}/job-policy', { drvm, body })
+        : current,
       renderPolicy,
     );
   });
 }
 
-function parseYesOrNo(text: string): boolean {
+export function parseWhole(text: string): number {
+  if (/^\d{1,9}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('Give a whole number, 0 or more.');
+}
+
+export function parseYesOrNo(text: string): boolean {
   if (text === 'yes' || text === 'no') return text === 'yes';
   throw new InvalidArgumentError('Give yes or no.');
 }
@@ -79,6 +105,7 @@ function parseLicenses(text: string): QueuePolicy['licenses'] {
 function renderPolicy(policy: QueuePolicy): string {
   const text = <T>(value: T | undefined, format: (value: T) => string = String): string =>
     value === undefined ? NONE : format(value);
+  const namesOf = (all?: { name: string }[]): string | null => all?.map(({ name }) => name).join(',') ?? null;
   const minutes = (count: number): string => `${count} min`;
   return renderFacts([
     ['Default time', text(policy.defaultMinutes, minutes)],
@@ -93,5 +120,9 @@ function renderPolicy(policy: QueuePolicy): string {
     ['Lends idle room', text(policy.recallSeconds, (seconds) => `recalled within ${seconds} s`)],
     ['GPUs only in jobs', policy.gpusOnlyInJobs ? 'yes' : 'if the DRVM has personal or site accounts'],
     ['Licenses', text(policy.licenses, (all) => all.map(({ name, count }) => `${name}:${count}`).join(','))],
+    ['CPUs kept for each free GPU', policy.keptCpusPerGpu?.toString() ?? null],
+    ['Partitions', namesOf(policy.partitions)],
+    ['QOS', namesOf(policy.qos)],
+    ['GPU types', namesOf(policy.gpuTypes)],
   ]);
 }

@@ -1,10 +1,11 @@
 /** Reads the files of the Container Device Interface that GPU vendors' tools write. Their hooks are never run. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { type Device, type Localizable, msg } from '@drvs/contracts';
+import { type Device, GPU_MODEL_TRAIT, type Localizable, msg } from '@drvs/contracts';
 import { CDI_PREFIX, type Gpu, type GpuFindings, listNames } from '@drvs/dvos/host';
 import { parse } from 'yaml';
 import { z } from 'zod';
+import { modelOf } from './gpu-models.js';
 
 /** A later folder overrides the devices of an earlier one. */
 const DEFAULT_FOLDERS = ['/etc/cdi', '/var/run/cdi'];
@@ -125,13 +126,13 @@ export function withGpus(devices: readonly Device[], gpus: readonly Gpu[]): Devi
   return [
     ...devices.map((device): Device => (isDescribed(device) ? { ...device, kind: 'pci' } : device)),
     ...gpus.map(
-      ({ key }): Device => ({
+      ({ key, nodes }): Device => ({
         id: key,
         kind: 'gpu',
         name: key.slice(CDI_PREFIX.length),
         path: null,
         sizeBytes: null,
-        traits: ['cdi'],
+        traits: ['cdi', ...[modelOf({ nodes }) ?? []].flat().map((model) => GPU_MODEL_TRAIT + model)],
       }),
     ),
   ];

@@ -8,6 +8,7 @@ export const JobsQuery = graphql(`
         number
         name
         user
+        partition
         state
         reason
         expectedStartAt
@@ -54,6 +55,10 @@ export const JobQuery = graphql(`
       name
       user
       comment
+      partition
+      qos
+      constraint
+      gpuType
       state
       reason
       detail

@@ -67,9 +67,46 @@ export const JobPolicyQuery = graphql(`
       outsideMemoryMiB
       recallSeconds
       gpusOnlyInJobs
+      keptCpusPerGpu
       licenses {
         name
         count
+      }
+    }
+  }
+`);
+
+export const PartitionsQuery = graphql(`
+  query Partitions($drvm: ID!) {
+    jobPolicy(drvm: $drvm) {
+      partitions {
+        name
+        aliases
+        isDefault
+        nodes
+        features
+        priorityTier
+        defaultMinutes
+        projects
+        maxMinutes
+        maxRunningJobs
+        maxQueuedJobs
+        maxCpus
+        maxGpus
+      }
+      qos {
+        name
+        priority
+        projects
+        maxMinutes
+        maxRunningJobs
+        maxQueuedJobs
+        maxCpus
+        maxGpus
+      }
+      gpuTypes {
+        name
+        gpus
       }
     }
   }

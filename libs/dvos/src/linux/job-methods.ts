@@ -21,6 +21,7 @@ import type { Selection } from './jobs/records/job-table.js';
 import { outputOf } from './jobs/running/job-output.js';
 import { tasksOf } from './jobs/running/job-tasks.js';
 import { unfitAfterDrain } from './jobs/scheduling/capacity.js';
+import { NodeRules } from './jobs/scheduling/node-rules.js';
 import type { QueueBackupMethods } from './queue-backup.js';
 import type { SlurmDeps } from './slurm/invocation.js';
 
@@ -93,9 +94,12 @@ export function jobMethods(
     'job.borrow': (params) => deps.borrowing.serve(params),
     'job.listUnfit'(drain) {
       const stopsFitting = unfitAfterDrain(deps, drain);
+      const rules = new NodeRules(deps);
       return table
         .active()
-        .filter((job) => job.state === 'PENDING' && stopsFitting(table.submissionOf(job).request))
+        .filter(
+          (job) => job.state === 'PENDING' && stopsFitting(rules.requestsOf(job, table.submissionOf(job))),
+        )
         .slice(0, MAX_UNFIT_JOBS)
         .map((job) => ({ job: job.id, name: job.name, user: table.submissionOf(job).user }));
     },

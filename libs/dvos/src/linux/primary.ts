@@ -29,6 +29,7 @@ import type { JobTable } from './jobs/records/job-table.js';
 import { Callers } from './jobs/running/callers.js';
 import { queueRun } from './jobs/running/queued-run.js';
 import { Runs } from './jobs/running/runs.js';
+import { ruleOfTask, whyExcluded } from './jobs/scheduling/node-rules.js';
 import { Scheduling } from './jobs/scheduling/scheduling.js';
 import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
@@ -74,6 +75,11 @@ export class LinuxPrimary implements Primary {
         const job = jobTable.find(record.job ?? 0);
         return job && jobRow(withJobs, { job });
       },
+      rows: (own) =>
+        own.map((row) => {
+          const nodeRule = ruleOfTask(withJobs, row);
+          return nodeRule ? { ...row, nodeRule } : row;
+        }),
       jobHosts: jobHostsOf(() => withJobs),
       cancelJobOf: ({ record }, detail) => {
         const job = jobTable.find(record.job ?? 0);
@@ -114,7 +120,10 @@ export class LinuxPrimary implements Primary {
     this.#diskGuard = new DiskGuard(parts);
     const freeze = new Freeze(parts);
     const turns = new Turns(parts.signal);
-    const migrations = new Migrations({ ...parts, freeze }, turns);
+    const migrations = new Migrations(
+      { ...parts, freeze, whyExcluded: ({ record }, node) => whyExcluded(withJobs, record, node) },
+      turns,
+    );
     this.checkpoints = new Checkpoints({ ...parts, freeze }, turns);
     const withCheckpoints = { ...parts, freeze, turns, checkpoints: this.checkpoints };
     this.suspension = new Suspension(withCheckpoints);

@@ -118,6 +118,7 @@ function mayMove({ ledger, input }: Balancing, process: number, source: number, 
   const more = input.snapshot.processes[process].cpuMilli;
   const atSlice = target * CLASS_COUNT + CPU;
   const atNode = to * CLASS_COUNT + CPU;
+  if (input.snapshot.processes[process].excludedNodeIds?.includes(ledger.nodes[to].id)) return false;
   // Neither the slice nor its node may become hot by what comes.
   if (ledger.sliceLoad[atSlice] + more > hotUtilisation * ledger.sliceHeld[atSlice]) return false;
   if (ledger.load[atNode] + more > hotUtilisation * ledger.physicalCpu[to]) return false;

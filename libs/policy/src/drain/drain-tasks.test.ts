@@ -144,3 +144,31 @@ describe('tasks on nodes with different CPUs', () => {
     expect(planRestore(there, 'b', [departure], 'return').rejected).toMatchObject([{ rule: 'cpu-mismatch' }]);
   });
 });
+
+describe('a job that excludes a node', () => {
+  const lab = { drvm: 'lab', node: 'a', wants: [100], process: { excludedNodeIds: ['b'] } };
+  const input = (nodes, slices) => inputFor(aCluster(nodes, slices, { lab: linux }));
+
+  it('is drained to a busier node that it allows, and stays if there is none', () => {
+    const nodes = [aNode('a'), aNode('b'), aNode('c')];
+    const plan = planDrain(input(nodes, [lab, { drvm: 'other', node: 'c', wants: [900] }]), 'a');
+    expect(moves(plan).map(({ to }) => to)).toEqual(['c']);
+    expect(planDrain(input(nodes.slice(0, 2), [lab]), 'a').rejected).toMatchObject([
+      { rule: 'job-excludes' },
+    ]);
+  });
+
+  it('is not moved there by the balancer', () => {
+    const busy = { ...lab, guaranteed: 2000, ceiling: 4000, wants: [900, 900, 900] };
+    const idle = { drvm: 'lab', node: 'b', guaranteed: 2000 };
+    const count = (slice) => moves(planBalance(input([aNode('a'), aNode('b')], [slice, idle]))).length;
+    expect([count({ ...busy, process: {} }) > 0, count(busy)]).toEqual([true, 0]);
+  });
+
+  it('does not return there with its slice', () => {
+    const there = input([aNode('a'), aNode('b', { isCordoned: true })], [lab]);
+    const { guaranteed, ceiling } = there.snapshot.slices[0];
+    const departure = { drvm: 'lab', from: 'b', to: 'a', guaranteed, ceiling, pids: [1], merges: false };
+    expect(planRestore(there, 'b', [departure], 'return').rejected).toMatchObject([{ rule: 'job-excludes' }]);
+  });
+});

@@ -82,7 +82,7 @@ export function planEmptying({ groups, rooms, savable }: SliceToEmpty): Emptying
 
 /**
  * Empties a slice that leaves in any case. A group that fits nowhere goes where most memory is free, which overcommits the CPUs
- * there. Its migration is refused if the memory is really lacking.
+ * there. Its migration is refused if the memory is really lacking. It never goes to a node that it excludes.
  * @param lastResort a node that offers jobs no room, such as a cordoned one. It gets what no room has the memory for.
  */
 export function planForcedEmptying(
@@ -90,9 +90,12 @@ export function planForcedEmptying(
   lastResort?: string,
 ): EmptyingPlan {
   const free = copyOf(rooms);
-  const overcommit = ({ need }: TaskGroup): string | undefined => {
-    const [room] = free.toSorted((a, b) => b.memoryMiB - a.memoryMiB);
-    const node = room && room.memoryMiB >= need.memoryMiB ? room.node : (lastResort ?? room?.node);
+  const overcommit = ({ need, excludedNodes }: TaskGroup): string | undefined => {
+    const isAllowed = (node: string | undefined): boolean =>
+      node !== undefined && !excludedNodes?.includes(node);
+    const [room] = free.filter(({ node }) => isAllowed(node)).sort((a, b) => b.memoryMiB - a.memoryMiB);
+    const hasMemory = room && room.memoryMiB >= need.memoryMiB;
+    const node = !hasMemory && isAllowed(lastResort) ? lastResort : room?.node;
     if (node !== undefined) occupy(free, [{ ...need, node }]);
     return node;
   };

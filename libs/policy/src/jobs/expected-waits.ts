@@ -7,19 +7,20 @@ const MAX_PASSES = 100;
 /** By id, how long the next jobs will wait if every job uses up its time limit, none is moved and none is submitted. */
 export function expectedWaits(state: QueueState): Map<number, number> {
   const waits = new Map<number, number>();
-  const waiting = new Map(firstOfEach(state.waiting, MAX_JOBS).map((job) => [job.id, { ...job }]));
-  const wanted = waiting.size;
+  let waiting = firstOfEach(state.waiting, MAX_JOBS).map((job) => ({ ...job }));
+  const byId = Map.groupBy(waiting, ({ id }) => id);
   let running = state.running.map(
     (job): RunningJob => ({ ...job, parts: job.parts.map((part) => ({ ...part, pauseMs: undefined })) }),
   );
-  for (let [passes, nowMs] = [0, 0]; passes < MAX_PASSES && waits.size < wanted; passes++) {
-    for (const { id, parts } of scheduleJobs({ ...state, running, waiting: [...waiting.values()] }).starts) {
-      const job = waiting.get(id)!;
+  for (let [passes, nowMs] = [0, 0]; passes < MAX_PASSES && waits.size < byId.size; passes++) {
+    for (const { id, parts } of scheduleJobs({ ...state, running, waiting }).starts) {
+      const [job] = byId.get(id)!;
       if (!waits.has(id)) waits.set(id, nowMs);
-      if (--job.count === 0) waiting.delete(id);
+      for (const inPartition of byId.get(id)!) inPartition.count--;
       if (job.isDisplaced) running = running.filter(({ keptFor }) => keptFor !== id);
       running.push({ id, user: job.user, parts, leftMs: job.limitMs });
     }
+    waiting = waiting.filter(({ count }) => count > 0);
     const stepMs = Math.min(...running.map(({ leftMs }) => leftMs));
     if (!Number.isFinite(stepMs)) break;
     nowMs += stepMs;

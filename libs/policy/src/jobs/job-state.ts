@@ -1,11 +1,17 @@
-import type { NodeAmounts, PlaceRequest } from './place-job.js';
+import type { NodeAmounts, NodeOffer, PlaceRequest } from './place-job.js';
+import type { Quota } from './quotas.js';
 
+/** A job that names several partitions is listed once for each, with a quota that they share. */
 export interface WaitingJob {
   readonly id: number;
   readonly user: string;
   /** How many equal jobs of an array may start. */
   readonly count: number;
   readonly request: PlaceRequest;
+  readonly partition?: string;
+  /** A higher one goes first, whatever the people's usage. The default is 0. */
+  readonly priority?: number;
+  readonly quotas?: readonly Quota[];
   /** The nodes on which its start may fail. It takes what is free there, and no room is kept for it. */
   readonly doubtfulNodes?: readonly string[];
   /** A drain has saved it, so it goes before all others. */
@@ -23,6 +29,8 @@ export interface RunningJob {
   readonly id: number;
   readonly user: string;
   readonly parts: readonly RunningPart[];
+  /** It is not moved there. */
+  readonly excludedNodes?: readonly string[];
   /** Until its time limit. */
   readonly leftMs: number;
   /** It is no job, but the room that this saved job has left. Only jobs that a drain has saved may take it. */
@@ -32,7 +40,7 @@ export interface RunningJob {
 /** The scheduler's input. */
 export interface QueueState {
   /** What the nodes that take jobs have for them, including what running jobs hold. */
-  readonly nodes: readonly NodeAmounts[];
+  readonly nodes: readonly NodeOffer[];
   readonly running: readonly RunningJob[];
   /** Those that lack only resources. Each person's are in the order in which they should start. */
   readonly waiting: readonly WaitingJob[];
@@ -42,11 +50,24 @@ export interface QueueState {
 
 /** The largest fraction of any resource of `nodes` that `parts` take. */
 export function shareOf(parts: readonly NodeAmounts[], nodes: readonly NodeAmounts[]): number {
-  const shares = (['cpus', 'memoryMiB', 'gpus'] as const).map((name) => {
-    const [taken, all] = [parts, nodes].map((list) => list.reduce((sum, each) => sum + each[name], 0));
-    return taken / Math.max(1, taken, all);
-  });
-  return Math.max(...shares);
+  const [taken, all] = [totalOf(parts), totalOf(nodes)];
+  return Math.max(
+    taken.cpus / Math.max(1, taken.cpus, all.cpus),
+    taken.memoryMiB / Math.max(1, taken.memoryMiB, all.memoryMiB),
+    taken.gpus / Math.max(1, taken.gpus, all.gpus),
+  );
+}
+
+/** Several amounts as one. A single one is returned itself, since a pass asks this for each running job. */
+export function totalOf(amounts: readonly NodeAmounts[]): NodeAmounts {
+  if (amounts.length === 1) return amounts[0];
+  const total = { node: '', cpus: 0, memoryMiB: 0, gpus: 0 };
+  for (const { cpus, memoryMiB, gpus } of amounts) {
+    total.cpus += cpus;
+    total.memoryMiB += memoryMiB;
+    total.gpus += gpus;
+  }
+  return total;
 }
 
 /** At most `count` of the jobs, in their order. People take turns, so that one person's many jobs hide nobody else's. */
@@ -60,3 +81,9 @@ export function firstOfEach(jobs: readonly WaitingJob[], count: number): readonl
   }
   return jobs.filter((job) => chosen.has(job));
 }
+
+/** A job that is listed for several partitions counts once. */
+export const countWaiting = (jobs: readonly WaitingJob[]): number =>
+  Map.groupBy(jobs, ({ id }) => id)
+    .values()
+    .reduce((sum, same) => sum + Math.max(...same.map(({ count }) => count)), 0);

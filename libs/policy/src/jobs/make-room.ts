@@ -1,6 +1,14 @@
-import type { JobRequest } from '@drvs/contracts';
 import type { RunningJob } from './job-state.js';
-import { copyOf, occupy, placeJob, type Room, scratchIn } from './place-job.js';
+import {
+  copyOf,
+  type NodeAmounts,
+  occupy,
+  type PlaceRequest,
+  placeJob,
+  type Room,
+  ranksIn,
+  scratchIn,
+} from './place-job.js';
 
 export interface JobMove {
   id: number;
@@ -14,46 +22,69 @@ export interface JobMove {
 const PAYBACK = 10;
 const MAX_MOVES = 16;
 
+interface MovablePart extends Omit<JobMove, 'to'> {
+  held: NodeAmounts;
+  excludedNodes: RunningJob['excludedNodes'];
+}
+
 /**
  * Moves that gather scattered free resources, so that a job fits; none if that is impossible or does not pay.
  * @param waitMs how long the job would wait without them
  */
 export function movesToFit(
-  request: JobRequest,
+  request: PlaceRequest,
   free: readonly Room[],
   running: readonly RunningJob[],
   waitMs: number,
 ): JobMove[] {
   const byMostFree = (a: Room, b: Room): number => b.cpus - a.cpus || b.memoryMiB - a.memoryMiB;
   if (free.reduce((sum, { cpus }) => sum + cpus, 0) < request.ranks * request.cpusPerRank) return [];
-  const order = free.toSorted(byMostFree);
+  // No move frees a GPU or lifts an exclusion, so the other nodes can only receive jobs.
+  const ample = {
+    cpus: request.cpusPerRank,
+    memoryMiB: Number.POSITIVE_INFINITY,
+    scratchMiB: undefined,
+    parts: 0,
+  };
+  const { sources = [], others = [] } = Object.groupBy(free.toSorted(byMostFree), (room) =>
+    ranksIn({ ...room, ...ample }, request) > 0 ? 'sources' : 'others',
+  );
+  const movable = Map.groupBy(movablePartsOf(running), ({ held }) => held.node);
   // The emptiest node may be too small, or hold a job that cannot move.
-  for (let first = 0; first < Math.min(order.length, MAX_MOVES); first++) {
-    const moves = vacate(request, copyOf([...order.slice(first), ...order.slice(0, first)]), running);
+  for (let first = 0; first < Math.min(sources.length, MAX_MOVES); first++) {
+    const rooms = copyOf([...sources.slice(first), ...sources.slice(0, first), ...others]);
+    const moves = vacate(request, rooms, Math.min(sources.length, request.maxParts), movable);
     if (moves.length > 0 && PAYBACK * moves.reduce((sum, { pauseMs }) => sum + pauseMs, 0) < waitMs)
       return moves;
   }
   return [];
 }
 
-/** Empties the first rooms into the last, the cheapest parts first, until the job fits. */
-function vacate(request: JobRequest, rooms: Room[], running: readonly RunningJob[]): JobMove[] {
-  const movable = running
-    .flatMap(({ id, parts }) =>
-      parts.flatMap(({ pauseMs, ...held }, part) =>
-        pauseMs === undefined ? [] : { id, part, pauseMs, held },
-      ),
-    )
-    .sort((a, b) => a.pauseMs - b.pauseMs);
+const movablePartsOf = (running: readonly RunningJob[]): MovablePart[] =>
+  running.flatMap(({ id, parts, excludedNodes }) =>
+    parts.flatMap((held, part) =>
+      held.pauseMs === undefined ? [] : { id, part, pauseMs: held.pauseMs, held, excludedNodes },
+    ),
+  );
+
+/** Empties up to `sourceCount` of the first rooms into the last, the cheapest parts first, until the job fits. */
+function vacate(
+  request: PlaceRequest,
+  rooms: Room[],
+  sourceCount: number,
+  movable: ReadonlyMap<string, MovablePart[]>,
+): JobMove[] {
   const moves: JobMove[] = [];
-  for (const [position, source] of rooms.slice(0, request.maxParts).entries()) {
-    for (const { held, ...move } of movable.filter((each) => each.held.node === source.node)) {
+  for (const [position, source] of rooms.slice(0, sourceCount).entries()) {
+    const cheapestFirst = (movable.get(source.node) ?? []).toSorted((a, b) => a.pauseMs - b.pauseMs);
+    for (const { held, excludedNodes, ...move } of cheapestFirst) {
       const target = rooms
         .slice(position + 1)
         .findLast(
           (room) =>
             room.cpus >= held.cpus &&
             room.memoryMiB >= held.memoryMiB &&
+            !excludedNodes?.includes(room.node) &&
             (!held.scratchMiB || scratchIn(room) >= held.scratchMiB),
         );
       if (target === undefined) continue;

@@ -167,8 +167,8 @@ test.each([1, 2, 3])(
         return rooms;
       };
       expect(roomsAfter(0).filter(({ cpus, memoryMiB }) => cpus < 0 || memoryMiB < 0)).toEqual([]);
-      if (schedule.first)
-        expect(placeJob(jobs[schedule.first.id].request, roomsAfter(schedule.first.waitMs))).not.toBeNull();
+      for (const { id, waitMs } of schedule.reservations)
+        expect(placeJob(jobs[id].request, roomsAfter(waitMs))).not.toBeNull();
       return schedule;
     });
     run.advance(Infinity, nodesOf(8, 8, 4, 4));

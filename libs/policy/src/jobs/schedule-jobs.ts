@@ -1,32 +1,42 @@
 /**
  * Decides which jobs start now.
  *
- * 1. The person with the least usage starts their next job, until one does not fit: the first in line.
- *    Jobs that a drain has saved go before all others, here and in step 3, and no other job gets the room that they have left.
- * 2. If moving running jobs makes room for that one, nothing else starts.
- * 3. Otherwise it gets a reservation, and others start if they cannot delay it (EASY backfill; Lifka 1995), the shortest
- *    first (Tsafrir et al. 2007).
+ * 1. Jobs start in order: by priority, and then the next job of the person with the least usage. Jobs that a drain has saved
+ *    go before all others, and no other job gets the room that they have left.
+ * 2. The first job of a set of nodes that does not fit gets a reservation, and the other jobs of that set wait for step 4.
+ *    Jobs of other sets go on starting in order, if they delay no reservation.
+ * 3. If moving running jobs makes room for a job with a reservation, nothing else starts.
+ * 4. Otherwise the rest start if they delay no reservation (EASY backfill; Lifka 1995), the shortest first (Tsafrir et al. 2007).
  */
-import { firstOfEach, type QueueState, type RunningJob, shareOf, type WaitingJob } from './job-state.js';
+import {
+  firstOfEach,
+  type QueueState,
+  type RunningJob,
+  shareOf,
+  totalOf,
+  type WaitingJob,
+} from './job-state.js';
 import { type JobMove, movesToFit } from './make-room.js';
 import {
   copyOf,
   type JobPart,
-  occupy,
+  leastOf,
+  type NodeAmounts,
+  occupyRoom,
   type PlaceRequest,
   placeJob,
   type Room,
-  scratchIn,
 } from './place-job.js';
+import { QuotaLedger } from './quotas.js';
 
 export interface Schedule {
-  /** An array's id is listed once for each of its jobs. */
-  starts: { id: number; parts: JobPart[] }[];
+  /** An array is listed once for each of its jobs. */
+  starts: (Pick<WaitingJob, 'id' | 'partition' | 'quotas'> & { parts: JobPart[] })[];
   moves: JobMove[];
-  /** With moves: the nodes on which the first in line starts after them. */
+  /** With moves: the nodes on which a job with a reservation starts after them. */
   movesFor?: string[];
-  /** The first in line, and its longest wait. */
-  first: { id: number; waitMs: number } | null;
+  /** The first blocked job of each set of nodes, and its longest wait. Only the first one's wait is guaranteed. */
+  reservations: { id: number; waitMs: number }[];
   /** They would not fit even if no job ran, so they hold up nobody. */
   tooLarge: number[];
 }
@@ -35,83 +45,168 @@ export interface Schedule {
 const RUNNING_CHARGE_MS = 3_600_000;
 /** Bounds the work of a pass. */
 const MAX_BACKFILL_CANDIDATES = 1_000;
+const MAX_RESERVATIONS = 32;
+/** So many running jobs are sampled for the bounds between batches of ends. */
+const END_SAMPLES = 128;
+
+interface Reservation {
+  readonly job: WaitingJob;
+  readonly waitMs: number;
+  readonly parts: readonly JobPart[];
+  /** What is left beside the job when it starts. */
+  readonly spare: Room[];
+}
 
 export function scheduleJobs(state: QueueState): Schedule {
   const pass = new Pass(state);
-  const first = pass.startInOrder();
-  if (first !== undefined) pass.planFor(first);
-  return pass.schedule;
+  pass.startInOrder();
+  if (!pass.makeRoom()) pass.backfill();
+  return pass.finish();
 }
 
 /** Infinite times compare as equal. */
 const ascending = (a: number, b: number): number => (a === b ? 0 : a - b);
 
-/** Each person has a line, and the jobs that a drain has saved share one. */
-const lineOf = ({ user, isDisplaced }: WaitingJob): string | null => (isDisplaced ? null : user);
-const displacedFirst = (a: WaitingJob, b: WaitingJob): number =>
-  Number(!a.isDisplaced) - Number(!b.isDisplaced);
+type Holder = Pick<RunningJob, 'parts' | 'leftMs'>;
+
+/** Sorts in batches, each only when it is read, since most reservations need the first few of thousands of jobs. */
+function* inOrderOfEnd(jobs: readonly Holder[]): Generator<Holder> {
+  const samples = Array.from(
+    { length: END_SAMPLES },
+    (_, at) => jobs[Math.floor((at * jobs.length) / END_SAMPLES)].leftMs,
+  ).sort(ascending);
+  let fromMs = Number.NEGATIVE_INFINITY;
+  for (const toMs of [samples[0], samples[1], samples[4], samples[16], Number.POSITIVE_INFINITY]) {
+    const afterMs = fromMs;
+    yield* jobs
+      .filter(({ leftMs }) => leftMs > afterMs && leftMs <= toMs)
+      .sort((a, b) => ascending(a.leftMs, b.leftMs));
+    fromMs = toMs;
+  }
+}
+
+/** Each person has a line for each priority, and the jobs that a drain has saved share one. */
+const lineOf = ({ user, priority, isDisplaced }: WaitingJob): string | null =>
+  isDisplaced ? null : priority ? `${user}\0${priority}` : user;
+const byRank = (a: WaitingJob, b: WaitingJob): number =>
+  Number(!a.isDisplaced) - Number(!b.isDisplaced) || (b.priority ?? 0) - (a.priority ?? 0);
+
+const nodeSets = new WeakMap<PlaceRequest, string>();
+
+/** A text that the requests for one set of nodes share. */
+export function nodeSetOf(request: PlaceRequest): string {
+  const { excludedNodes, nodes, gpus, gpusPerRank, gpuType } = request;
+  if (!(excludedNodes?.length || nodes?.length || gpus || gpusPerRank)) return '';
+  return nodeSets.getOrInsertComputed(request, () =>
+    JSON.stringify([[...new Set(excludedNodes)].sort(), nodes ?? [], !!(gpus || gpusPerRank), gpuType]),
+  );
+}
 
 class Pass {
-  readonly schedule: Schedule = { starts: [], moves: [], first: null, tooLarge: [] };
+  readonly #schedule: Omit<Schedule, 'reservations'> = { starts: [], moves: [], tooLarge: [] };
   readonly #empty: readonly Room[];
   readonly #free: Room[];
-  readonly #running: RunningJob[] = [];
+  /** By node, its position in each list of rooms. */
+  readonly #positions: Map<string, number>;
+  /** All nodes as one. */
+  readonly #total: [NodeAmounts];
+  readonly #running: RunningJob[];
+  readonly #reservations: Reservation[] = [];
   /** Free for the jobs that a drain has saved, and taken from the first other job on. */
   #kept: RunningJob[];
   readonly #usage: Map<string, number>;
   readonly #started = new Map<WaitingJob, number>();
+  readonly #quotas = new QuotaLedger();
   /** By person, the parts with a scratch disk that this pass has started. */
   readonly #scratchParts = new Map<string, JobPart[]>();
 
   constructor(private readonly state: QueueState) {
     this.#empty = state.nodes.map((node) => ({ ...node, parts: 0 }));
     this.#free = copyOf(this.#empty);
+    this.#positions = new Map(state.nodes.map(({ node }, position) => [node, position]));
+    this.#total = [totalOf(state.nodes)];
     this.#usage = new Map(state.usage);
     this.#kept = state.running.filter(({ keptFor }) => keptFor !== undefined);
-    for (const job of state.running) if (job.keptFor === undefined) this.#add(job);
+    this.#running =
+      this.#kept.length > 0
+        ? state.running.filter(({ keptFor }) => keptFor === undefined)
+        : state.running.slice();
+    for (const job of this.#running) this.#count(job);
   }
 
-  /** @returns the first in line */
-  startInOrder(): WaitingJob | undefined {
-    const lines = Map.groupBy(this.state.waiting.toReversed(), lineOf);
-    while (lines.size > 0) {
+  startInOrder(): void {
+    const lines = Map.groupBy(this.state.waiting, lineOf);
+    for (const line of lines.values()) line.reverse();
+    const blockedSets = new Set<string>();
+    while (lines.size > 0 && blockedSets.size < MAX_RESERVATIONS) {
       const job = lines
         .values()
         .map((line) => line.at(-1)!)
         .reduce((a, b) => (this.#byPriority(a, b) <= 0 ? a : b));
-      this.#keepRoomFrom(job);
-      const parts = placeJob(this.#requestOf(job), this.#free);
-      if (parts) this.#start(job, parts);
-      else if (placeJob(this.#reservableOf(job), this.#empty)) return job;
-      else this.schedule.tooLarge.push(job.id);
-      if (parts && this.#hasMore(job)) continue;
-      const line = lines.get(lineOf(job))!;
-      line.pop();
-      if (line.length === 0) lines.delete(lineOf(job));
-    }
-    return undefined;
-  }
-
-  planFor(first: WaitingJob): void {
-    const request = this.#reservableOf(first);
-    const { waitMs, spare } = this.#reserve(request);
-    this.schedule.first = { id: first.id, waitMs };
-    this.schedule.moves = movesToFit(request, this.#free, this.#running, waitMs);
-    if (this.schedule.moves.length > 0) this.schedule.movesFor = this.#nodesAfterMoves(request);
-    if (this.schedule.moves.length > 0 || this.#free.every(({ cpus }) => cpus < 1)) return;
-    const candidates = this.state.waiting.toSorted(
-      (a, b) => displacedFirst(a, b) || ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b),
-    );
-    for (const job of firstOfEach(candidates, MAX_BACKFILL_CANDIDATES)) {
-      this.#keepRoomFrom(job);
-      const endsInTime = Number.isFinite(job.limitMs) && job.limitMs <= waitMs;
-      while (this.#hasMore(job)) {
-        const parts = placeJob(this.#requestOf(job), endsInTime ? this.#free : leastOf(this.#free, spare));
-        if (parts === null) break;
-        this.#start(job, parts);
-        if (!endsInTime) occupy(spare, parts);
+      const hasStarted = this.#tryToStart(job);
+      if (hasStarted && this.#hasMore(job)) continue;
+      lines.get(lineOf(job))!.pop();
+      let changed = [lineOf(job)];
+      if (this.#hasMore(job) && !blockedSets.has(nodeSetOf(job.request)) && this.#reserveFor(job)) {
+        blockedSets.add(nodeSetOf(job.request));
+        changed = [...lines.keys()];
+      }
+      // Saved jobs stay in line, since they must all have their turn before another job gets one.
+      const isBehind = (next: WaitingJob | undefined): boolean =>
+        next !== undefined && !next.isDisplaced && blockedSets.has(nodeSetOf(next.request));
+      for (const key of changed) {
+        const line = lines.get(key)!;
+        while (isBehind(line.at(-1))) line.pop();
+        if (line.length === 0) lines.delete(key);
       }
     }
+  }
+
+  /** A job's moves leave the nodes of earlier reservations alone. @returns whether jobs are to be moved */
+  makeRoom(): boolean {
+    let rooms = this.#free;
+    for (const { job, waitMs, parts } of this.#reservations.filter((each) => this.#hasMore(each.job))) {
+      const request = this.#reservableOf(job);
+      const moves = placeJob(request, rooms) ? [] : movesToFit(request, rooms, this.#running, waitMs);
+      if (moves.length > 0) {
+        Object.assign(this.#schedule, { moves, movesFor: this.#nodesAfter(moves, request) });
+        return true;
+      }
+      rooms = rooms.filter(({ node }) => !parts.some((part) => part.node === node));
+    }
+    return false;
+  }
+
+  backfill(): void {
+    if (this.#reservations.length === 0 || this.#free.every(({ cpus }) => cpus < 1)) return;
+    const candidates = this.state.waiting.toSorted(
+      (a, b) => byRank(a, b) || ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b),
+    );
+    for (const job of firstOfEach(candidates, MAX_BACKFILL_CANDIDATES)) while (this.#tryToStart(job));
+  }
+
+  finish(): Schedule {
+    const reservations = this.#reservations.flatMap(({ job, waitMs }) =>
+      this.#hasMore(job) ? { id: job.id, waitMs } : [],
+    );
+    return { ...this.#schedule, reservations };
+  }
+
+  /** Starts one job of an array, or a single job, if it delays no reservation. */
+  #tryToStart(job: WaitingJob): boolean {
+    if (!this.#hasMore(job)) return false;
+    this.#keepRoomFrom(job);
+    const overlapped = this.#reservations.filter(
+      ({ waitMs }) => !(Number.isFinite(job.limitMs) && job.limitMs <= waitMs),
+    );
+    const rooms = this.#free.flatMap((room, position) =>
+      room.cpus < 1 ? [] : overlapped.reduce((least, { spare }) => leastOf(least, spare[position]), room),
+    );
+    const parts = placeJob(this.#requestOf(job), rooms);
+    if (parts === null) return false;
+    this.#start(job, parts);
+    for (const { spare } of overlapped) this.#occupy(spare, parts, 1);
+    return true;
   }
 
   /** The saved jobs have had their turn when any other job gets one. */
@@ -119,27 +214,63 @@ class Pass {
     if (!job.isDisplaced) for (const room of this.#kept.splice(0)) this.#add(room);
   }
 
-  #nodesAfterMoves(request: PlaceRequest): string[] {
+  #nodesAfter(moves: readonly JobMove[], request: PlaceRequest): string[] {
     const rooms = copyOf(this.#free);
-    for (const { id, part, to } of this.schedule.moves) {
+    for (const { id, part, to } of moves) {
       const held = this.#running.find((job) => job.id === id)!.parts[part];
-      occupy(rooms, [held], -1);
-      occupy(rooms, [{ ...held, node: to }]);
+      this.#occupy(rooms, [held], -1);
+      this.#occupy(rooms, [{ ...held, node: to }], 1);
     }
     return (placeJob(request, rooms) ?? rooms).map(({ node }) => node);
   }
 
-  /** When the job fits at the latest, and what is left beside it then. */
-  #reserve(request: PlaceRequest): { waitMs: number; spare: Room[] } {
-    const spare = copyOf(this.#free);
-    for (const { parts, leftMs } of this.#running.toSorted((a, b) => ascending(a.leftMs, b.leftMs))) {
-      occupy(spare, parts, -1);
-      const reserved = placeJob(request, spare);
-      if (reserved === null) continue;
-      occupy(spare, reserved);
-      return { waitMs: leftMs, spare };
+  /**
+   * Finds by exponential search how many jobs must end before this one fits. An earlier reservation counts as a job that holds its
+   * room from now until it ends.
+   * @returns false if the job is too large
+   */
+  #reserveFor(job: WaitingJob): boolean {
+    const request = this.#reservableOf(job);
+    let parts = placeJob(request, this.#empty);
+    if (parts === null) {
+      this.#schedule.tooLarge.push(job.id);
+      return false;
     }
-    throw new Error('a job that fits on empty nodes did not fit after all others');
+    const earlier = this.#reservations.map((each) => ({
+      parts: each.parts,
+      leftMs: each.waitMs + each.job.limitMs,
+    }));
+    const spare = copyOf(this.#free);
+    for (const each of earlier) this.#occupy(spare, each.parts, 1);
+    const holders = earlier.length > 0 ? [...this.#running, ...earlier] : this.#running;
+    const unread = inOrderOfEnd(holders);
+    const ending: Holder[] = [];
+    let ended = 0;
+    const endFirst = (count: number): void => {
+      while (ending.length < count) ending.push(unread.next().value);
+      while (ended < count) this.#occupy(spare, ending[ended++].parts, -1);
+      while (ended > count) this.#occupy(spare, ending[--ended].parts, 1);
+    };
+    let [tooFew, enough] = [0, holders.length];
+    while (enough - tooFew > 1) {
+      endFirst(Math.min(2 * tooFew + 1, (tooFew + enough) >> 1));
+      const placed = placeJob(request, spare);
+      if (placed) [enough, parts] = [ended, placed];
+      else tooFew = ended;
+    }
+    endFirst(enough);
+    const waitMs = ending[enough - 1]?.leftMs ?? 0;
+    this.#occupy(spare, parts, 1);
+    this.#reservations.push({ job, waitMs, parts, spare });
+    return true;
+  }
+
+  /** As `occupy`, without its search for each room. */
+  #occupy(rooms: readonly Room[], parts: readonly NodeAmounts[], sign: 1 | -1): void {
+    for (const part of parts) {
+      const position = this.#positions.get(part.node);
+      if (position !== undefined) occupyRoom(rooms[position], part, sign);
+    }
   }
 
   #requestOf({ request, user }: WaitingJob): PlaceRequest {
@@ -157,13 +288,11 @@ class Pass {
   }
 
   #byPriority(a: WaitingJob, b: WaitingJob): number {
-    return (
-      displacedFirst(a, b) || (this.#usage.get(a.user) ?? 0) - (this.#usage.get(b.user) ?? 0) || a.id - b.id
-    );
+    return byRank(a, b) || (this.#usage.get(a.user) ?? 0) - (this.#usage.get(b.user) ?? 0) || a.id - b.id;
   }
 
   #hasMore(job: WaitingJob): boolean {
-    return (this.#started.get(job) ?? 0) < job.count;
+    return (this.#started.get(job) ?? 0) < job.count && this.#quotas.allows(job.quotas);
   }
 
   #start(job: WaitingJob, parts: JobPart[]): void {
@@ -171,24 +300,20 @@ class Pass {
     if (job.request.scratchMiB)
       this.#scratchParts.set(job.user, [...(this.#scratchParts.get(job.user) ?? []), ...parts]);
     if (job.isDisplaced) this.#kept = this.#kept.filter(({ keptFor }) => keptFor !== job.id);
-    this.schedule.starts.push({ id: job.id, parts });
+    this.#quotas.take(job.quotas);
+    this.#schedule.starts.push({ id: job.id, partition: job.partition, quotas: job.quotas, parts });
     this.#add({ id: job.id, user: job.user, parts, leftMs: job.limitMs });
   }
 
   #add(job: RunningJob): void {
     this.#running.push(job);
-    occupy(this.#free, job.parts);
-    const charge = shareOf(job.parts, this.state.nodes) * RUNNING_CHARGE_MS;
+    this.#count(job);
+  }
+
+  /** Takes a job's room, and charges its person. */
+  #count(job: RunningJob): void {
+    this.#occupy(this.#free, job.parts, 1);
+    const charge = shareOf(job.parts, this.#total) * RUNNING_CHARGE_MS;
     this.#usage.set(job.user, (this.#usage.get(job.user) ?? 0) + charge);
   }
 }
-
-const leastOf = (now: readonly Room[], later: readonly Room[]): Room[] =>
-  now.map(({ node, cpus, memoryMiB, gpus, parts }, position) => ({
-    node,
-    cpus: Math.min(cpus, later[position].cpus),
-    memoryMiB: Math.min(memoryMiB, later[position].memoryMiB),
-    gpus: Math.min(gpus, later[position].gpus),
-    scratchMiB: Math.min(scratchIn(now[position]), scratchIn(later[position])),
-    parts: Math.max(parts, later[position].parts),
-  }));

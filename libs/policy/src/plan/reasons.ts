@@ -28,6 +28,7 @@ export type RejectionRule =
   | 'pinned-process'
   | 'pinned-task'
   | 'cpu-mismatch'
+  | 'job-excludes'
   | 'cooling-down'
   | 'not-long-enough'
   | 'churn-budget'
@@ -64,6 +65,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'pinned-process': 'its DRVM holds a device of the node',
   'pinned-task': 'a task cannot be migrated',
   'cpu-mismatch': 'its tasks cannot continue on a different kind of CPU',
+  'job-excludes': 'the partition or constraint of one of its jobs excludes the other nodes',
   'cooling-down': 'it was moved recently',
   'not-long-enough': 'the condition has not lasted long enough',
   'churn-budget': 'the hourly limit on moves is reached',
@@ -105,6 +107,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'pinned-task':
     'remove the cause and move it (`drvs migrate`); if it is a task, you can also wait for it or stop it (`drvs kill`)',
   'cpu-mismatch': 'make room on a node with the same kind of CPU, or wait until the tasks have exited',
+  'job-excludes': 'drain with --then save, or wait until those jobs have ended',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',
   'not-long-enough': 'wait, or lower hotHoldSeconds or coldHoldSeconds (`drvs policy set`)',
   'churn-budget': 'wait an hour, or raise movesPerHourPerNode (`drvs policy set`)',

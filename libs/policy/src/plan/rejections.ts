@@ -9,6 +9,7 @@ const NEVER: ReadonlySet<RejectionRule> = new Set([
   'too-large',
   'not-eligible',
   'cpu-mismatch',
+  'job-excludes',
   'no-power-control',
   'pinned-process',
   'published-port',

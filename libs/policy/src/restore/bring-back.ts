@@ -44,10 +44,12 @@ export function bringBack(
   const isWhole = !departure.merges && amountsFit(slice.guaranteed, departure.guaranteed);
   if (isWhole && state.findSlice(drvm, origin) && !state.hasQuorumWithout(drvm, away))
     return { rule: 'quorum', words: '' };
+  const mayReturn = here.filter(({ excludedNodeIds }) => !excludedNodeIds?.includes(origin));
+  if (isWhole && mayReturn.length < here.length) return { rule: 'job-excludes', words: '' };
   const { memoryOverheadMiB } = capabilitiesOf(state.drvms.get(drvm)?.dvos);
   const part = isWhole
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }
-    : partOf(slice, departure, here, state.findSlice(drvm, origin) === undefined, memoryOverheadMiB);
+    : partOf(slice, departure, mayReturn, state.findSlice(drvm, origin) === undefined, memoryOverheadMiB);
   if (part === null) return { rule: 'moved-on', words: 'the remaining slice would be too small' };
   const obstacle = (part.processes.length > 0 || slice.isSuspended) && state.cpuObstacle(drvm, away, origin);
   if (obstacle) return { rule: 'cpu-mismatch', words: obstacle };

@@ -143,6 +143,8 @@ export interface ProcessRecord {
   isPinned: boolean;
   /** Why its DVOS cannot save it, where that is what pins it. */
   pinnedBecause?: SentText;
+  /** The nodes that its job's partition, constraint or exclusions rule out. */
+  excludedNodeIds?: readonly string[];
   movedAtMs: number | null;
 }
 

@@ -246,7 +246,20 @@ export class Ledger {
   targetsFor(slice: number): Uint8Array {
     const eligible = this.eligibleFor(this.sliceDrvm[slice]);
     const cpus = this.#cpusFor(slice);
-    return cpus ? eligible.map((isEligible, node) => isEligible & cpus[node]) : eligible;
+    const suited = cpus ? eligible.map((isEligible, node) => isEligible & cpus[node]) : eligible;
+    const excluded = this.excludedByJobs(slice);
+    return excluded.size > 0
+      ? suited.map((isSuited, node) => (excluded.has(this.nodes[node].id) ? 0 : isSuited))
+      : suited;
+  }
+
+  /** The ids of the nodes on which a job in the slice must not run. What ran on a lost node does not move. */
+  excludedByJobs(slice: number): Set<string> {
+    if (this.nodes[this.sliceNode[slice]].state !== 'up') return new Set();
+    const lists = new Set(
+      this.processesIn[slice].map((process) => this.snapshot.processes[process].excludedNodeIds),
+    );
+    return new Set(lists.values().flatMap((ids) => ids ?? []));
   }
 
   /** Whether the tasks of a slice can continue on the CPU of that node. */

@@ -64,7 +64,9 @@ export function explainNoTarget(ledger: Ledger, slice: number, wish: TargetWish)
     counts.set(rule, (counts.get(rule) ?? 0) + 1);
   }
   const sorted = [...counts].sort((a, b) => b[1] - a[1]);
-  const passing = sorted.find(([rule]) => !['too-large', 'not-eligible', 'cpu-mismatch'].includes(rule));
+  const passing = sorted.find(
+    ([rule]) => !['too-large', 'not-eligible', 'cpu-mismatch', 'job-excludes'].includes(rule),
+  );
   return {
     rule: (passing ?? sorted[0])?.[0] ?? 'no-room',
     words:
@@ -87,6 +89,7 @@ function firstRule(
 ): RejectionRule {
   if (eligible[node] === 0) return 'not-eligible';
   if (!ledger.suitsCpu(slice, node)) return 'cpu-mismatch';
+  if (ledger.excludedByJobs(slice).has(ledger.nodes[node].id)) return 'job-excludes';
   for (let c = 0; c < RESOURCE_CLASSES.length; c++) {
     const needed = ledger.sliceFloor[slice * CLASS_COUNT + c];
     if (needed > ledger.capacity[node * CLASS_COUNT + c]) return 'too-large';

@@ -17,6 +17,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { sliceRepository } from '../slices/slice.repository.js';
 import { cordon, uncordon } from './cordon.js';
 import { inventoryRepository, lockInventories } from './inventory.repository.js';
 import {
@@ -274,6 +275,7 @@ export class InventoryService {
       requireGeneration(`the node ${node.name}`, generation, node.generation);
       const { data, text, details } = change(node);
       await nodeRepository.revise(tx, id, data);
+      if (data.traits) await sliceRepository.renewSpecsOfQueuesOn(tx, id);
       await this.#record(tx, actor, action, node, text, details);
       return rulesViewOf(await findNode(tx, id));
     });

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import type { Device, NodeInventory, Probation } from '@drvs/contracts';
 import type { Node } from '../../gen/client.js';
 
@@ -32,13 +33,24 @@ export function isThroughProbation(node: Pick<Node, 'probation'>): boolean {
   return probation === 'passed' || probation === 'accepted';
 }
 
+/** Begins a trait that the nodes with the same instruction sets share. */
+export const CPU_GROUP_TRAIT = 'cpu-group=';
+
+function cpuTraitsOf({ cpu, cpuModel }: NodeInventory): string[] {
+  const vendor = /\b(amd|intel)\b/i.exec(cpuModel)?.[1]?.toLowerCase();
+  const group = cpu && hash('sha256', [cpu.architecture, ...cpu.cpuFeatures.toSorted()].join()).slice(0, 8);
+  return [...(vendor ? [`cpu:${vendor}`] : []), ...(group ? [CPU_GROUP_TRAIT + group] : [])];
+}
+
 /** What of an inventory is asked for by name: the architecture, what the CPU can do, and which kinds of device there are. */
-export function foundTraits({ arch, traits, devices }: NodeInventory): string[] {
+export function foundTraits(inventory: NodeInventory): string[] {
+  const { arch, traits, devices } = inventory;
   const has = (test: (device: Device) => boolean): boolean => devices.some(test);
   const real = ({ kind, traits: own }: Device) => kind === 'block' && !own.includes('virtual');
   return [
     `arch=${arch}`,
     ...traits,
+    ...cpuTraitsOf(inventory),
     ...(has((device) => real(device) && device.traits.includes('solid-state')) ? ['ssd'] : []),
     ...(has((device) => real(device) && device.traits.includes('rotational')) ? ['hdd'] : []),
     ...(has(({ kind }) => kind === 'gpu') ? ['gpu'] : []),

@@ -265,6 +265,14 @@ export const sliceRepository = {
     WHERE drvm_id IN (SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid)`;
   },
 
+  /** After a change of the node's traits or GPUs, which the job queues on it, or drained from it, have in their specs. */
+  async renewSpecsOfQueuesOn(tx: Writer, nodeId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
+    WHERE drvm_id IN (SELECT id FROM drvm WHERE dvos = 'linux' AND id IN (
+      SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid
+      UNION SELECT drvm_id FROM departure WHERE node_id = ${nodeId}::uuid))`;
+  },
+
   /** Before the node's departures are deleted: a job queue then stops counting on that node. */
   async renewSpecsOfDrvmsDrainedFrom(tx: Writer, nodeId: string): Promise<void> {
     await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')

@@ -166,7 +166,10 @@ export class NodeReports {
       if (!node || isDeepStrictEqual(node, known)) return;
       if (node.agentVersion === known.agentVersion && hasSameLastingFacts(node.inventory, known.inventory))
         await nodeRepository.setInventory(tx, nodeId, known.inventory);
-      else await nodeRepository.revise(tx, nodeId, known);
+      else {
+        await nodeRepository.revise(tx, nodeId, known);
+        await sliceRepository.renewSpecsOfQueuesOn(tx, nodeId);
+      }
       const short = await applyInventory(tx, nodeId, inventory);
       if (short.length === 0) return;
       await recordEvent(tx, {

@@ -13,8 +13,18 @@ import { JobPolicyService } from './job-policy.service.js';
 
 const Account = objectType('DrvmAccount', AccountView);
 const DiskPolicyType = objectType('DiskPolicy', DiskPolicy);
-const JobPolicy = objectType('JobPolicy', QueuePolicy, { licenses: 'JobLicense' });
-const JobPolicyInput = inputType('JobPolicyInput', QueuePolicy, { licenses: 'JobLicenseInput' });
+const JobPolicy = objectType('JobPolicy', QueuePolicy, {
+  licenses: 'JobLicense',
+  partitions: 'JobPartition',
+  qos: 'JobQos',
+  gpuTypes: 'JobGpuType',
+});
+const JobPolicyInput = inputType('JobPolicyInput', QueuePolicy, {
+  licenses: 'JobLicenseInput',
+  partitions: 'JobPartitionInput',
+  qos: 'JobQosInput',
+  gpuTypes: 'JobGpuTypeInput',
+});
 
 @Resolver()
 export class PeopleResolver {

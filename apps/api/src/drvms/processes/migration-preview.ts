@@ -1,6 +1,8 @@
 import {
+  type Localizable,
   type MigrationCheckCode,
   type MigrationPreview,
+  type NodeRule,
   type PauseCost,
   type ProcessRow,
 } from '@drvs/contracts';
@@ -23,6 +25,8 @@ export interface MigrationTarget {
   usedMemoryMiB: number;
   /** By the name of a node, why the programs there cannot continue on this one's CPU. */
   cpuMismatches?: ReadonlyMap<string, string>;
+  /** Why a job with this rule must not run there; undefined if it may. */
+  whyExcluded?(rule: NodeRule): Localizable | undefined;
 }
 
 /**
@@ -51,7 +55,9 @@ export function previewMigration(
     else if (process.node === node) object('already-there', pid, `process ${pid} is on ${node} already`);
     else moved.push(process);
   }
-  for (const { pid, node: from } of moved) {
+  for (const { pid, node: from, nodeRule } of moved) {
+    const exclusion = nodeRule && target.whyExcluded?.(nodeRule);
+    if (exclusion) object('job-excludes', pid, `process ${pid} cannot run there: ${exclusion}`);
     const mismatch = target.cpuMismatches?.get(from);
     if (mismatch !== undefined) object('cpu-mismatch', pid, `process ${pid} cannot run there: ${mismatch}`);
   }

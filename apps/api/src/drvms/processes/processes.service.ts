@@ -16,6 +16,7 @@ import {
   type StartProcess,
   TASK_PRE_COPY_FROM_MIB,
 } from '@drvs/contracts';
+import { exclusionsOf } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
@@ -30,6 +31,7 @@ import { moveGroupsOf } from '../drain/move-groups.js';
 import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
+import { queueNodeOf, WITH_FEATURES } from '../specs/queue-nodes.js';
 import { checkStart, isQueued } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
 import { closedNodes, nodesToAvoid, requireOpen } from './open-nodes.js';
@@ -177,6 +179,12 @@ export class ProcessesService {
     const fromMiB = hasNativeTasks(found)
       ? TASK_PRE_COPY_FROM_MIB
       : (migration?.cost.preCopyFromMiB ?? NO_PRE_COPY);
+    const target = queueNodeOf(
+      await this.database.unrestricted.node.findUniqueOrThrow({
+        where: { id: slice.nodeId },
+        select: WITH_FEATURES,
+      }),
+    );
     return previewMigration(
       processes,
       pids,
@@ -186,6 +194,7 @@ export class ProcessesService {
         isRunning: slice.containerState === 'running',
         isClosed: closedNodes(found).includes(to),
         cpuMismatches: mismatches,
+        whyExcluded: (rule) => exclusionsOf(rule, peopleSettingsOf(found.request).queue?.partitions)(target),
       },
       cost ?? migration?.cost,
       ({ node, memoryBytes }) => tracking.includes(node) && memoryBytes >= fromMiB * 2 ** 20,

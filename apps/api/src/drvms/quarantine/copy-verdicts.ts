@@ -159,7 +159,7 @@ function configurationOf(spec: ContainerSpec): unknown {
       certificate: '',
       stops: 0,
       limits: null,
-      linux: { ...spec.linux, loans: undefined },
+      linux: { ...spec.linux, loans: undefined, nodes: undefined },
       storage: null,
       site: null,
     }),

@@ -27,6 +27,7 @@ import { signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { fallback } from '../../platform/errors/fallback.js';
+import { peopleSettingsOf } from '../access/drvm-people.js';
 import type { DrvmAccess, MoveOptions } from '../drain/drvm-access.js';
 import { primarySliceOf } from '../model/primary-slice.js';
 import { openAuthority } from '../model/sealed-authority.js';
@@ -36,6 +37,7 @@ import { drvmRepository } from '../repositories/drvm.repository.js';
 import { recordSliceRemoval } from '../repositories/tombstones.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { type SpecifiedDrvm, specifiedDrvm, specOf } from '../specs/container-spec.js';
+import { requireQueueRelease } from '../specs/queue-release.js';
 import { sendSpec } from '../specs/send-spec.js';
 
 export type SliceChangeOptions = MoveOptions;
@@ -72,8 +74,9 @@ export class ContainerWork implements DrvmAccess {
 
   /** Key, port and certificate for the container of a slice, and the container started under them. */
   async start(drvmId: string, sliceId: string, options: SliceChangeOptions): Promise<void> {
-    const { slice } = await this.#slice(drvmId, sliceId);
-    const { index, nodeId } = slice;
+    const { drvm, slice } = await this.#slice(drvmId, sliceId);
+    const { index, nodeId, node } = slice;
+    requireQueueRelease(peopleSettingsOf(drvm.request).queue ?? {}, node.name, [node.agentVersion]);
     const response = await this.jobs.nodes.run(
       nodeId,
       'drvm.prepare',

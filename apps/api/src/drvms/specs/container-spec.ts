@@ -15,6 +15,7 @@ import {
   MIN_SLICE_MEMORY_MIB,
   type NetworkGrants,
   type ParkedSlice,
+  type QueueNode,
   type ResourceAmounts,
   type SliceLoans,
   StorageVersion,
@@ -33,6 +34,7 @@ import { recordedOwnerId } from '../model/drvm-owner.js';
 import { recordedShareOf, WITH_GROUP } from '../model/recorded-shares.js';
 import { UNFINISHED_RESIZE, unfinishedChangesOf } from '../model/resize-changes.js';
 import { vmSpecOf } from '../model/vm-spec.js';
+import { queueNodeOf, WITH_FEATURES } from './queue-nodes.js';
 
 const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
@@ -62,8 +64,8 @@ export const WITH_SPEC = {
     include: {
       node: {
         select: {
+          ...WITH_FEATURES,
           id: true,
-          name: true,
           agentVersion: true,
           wantedState: true,
           lastSeenAt: true,
@@ -81,7 +83,12 @@ export const WITH_SPEC = {
     select: {
       ceiling: true,
       deviceKeys: true,
-      node: { select: { name: true } },
+      node: {
+        select: {
+          ...WITH_FEATURES,
+          devices: { where: { type: 'gpu' }, select: { key: true, traits: true } },
+        },
+      },
       toNode: { select: { name: true } },
     },
     orderBy: { id: 'asc' },
@@ -149,6 +156,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         ...otherEnvironmentsOf(drvm),
         ...formerUsersOf(drvm),
         ...drainedSlicesOf(drvm),
+        ...(capabilitiesOf(drvm.dvos).slurmJobs && { nodes: queueNodesOf(drvm) }),
         ...(drvm.environment !== null && {
           environment: environmentSpecOf(drvm.environment, drvm.environmentRow),
         }),
@@ -263,6 +271,24 @@ function drainedSlicesOf({ dvos, departures, slices, devices }: SpecifiedDrvm): 
     drained.push({ node: slice.node.name, nowOn: '', cpuMilli, memoryMiB, gpus: gpus.length });
   }
   return drained.length === 0 ? {} : { drained };
+}
+
+function queueNodesOf({ slices, departures, devices }: SpecifiedDrvm): QueueNode[] {
+  const attached = devices.map(({ nodeId, device }) => ({
+    node: slices.find((slice) => slice.nodeId === nodeId)?.node.name,
+    device,
+  }));
+  const detached = departures.flatMap(({ node, deviceKeys }) =>
+    node.devices.flatMap((device) => (deviceKeys.includes(device.key) ? { node: node.name, device } : [])),
+  );
+  const byNode = Map.groupBy([...attached, ...detached], ({ node }) => node);
+  const nodes = new Map([...slices, ...departures].map(({ node }) => [node.name, node]));
+  return [...nodes].map(([name, node]) =>
+    queueNodeOf(
+      node,
+      byNode.get(name)?.map(({ device }) => device),
+    ),
+  );
 }
 
 /** The department's site accounts and images, for a DRVM that can use them. */

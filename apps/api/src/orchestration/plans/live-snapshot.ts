@@ -1,8 +1,16 @@
 import { createHash } from 'node:crypto';
-import { CDI_PREFIX, capabilitiesOf, NO_RESOURCES, type PauseCost, reviveMessage } from '@drvs/contracts';
+import {
+  CDI_PREFIX,
+  capabilitiesOf,
+  NO_RESOURCES,
+  type NodeRule,
+  type PauseCost,
+  reviveMessage,
+} from '@drvs/contracts';
 import {
   type ClusterSnapshot,
   type DrvmRecord,
+  exclusionsOf,
   isTolerated,
   type NodePowerState,
   type NodeRecord,
@@ -16,12 +24,14 @@ import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
 import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
+import { peopleSettingsOf } from '../../drvms/access/drvm-people.js';
 import { type Segment, segmentOf } from '../../drvms/model/drvm-segment.js';
 import { isImageOnPrimary } from '../../drvms/model/image-node.js';
 import { isReplicated, replicasOf } from '../../drvms/model/protection.js';
 import { vmSpecOf } from '../../drvms/model/vm-spec.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/specs/container-spec.js';
+import { queueNodeOf } from '../../drvms/specs/queue-nodes.js';
 import type { Prisma, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
@@ -98,6 +108,13 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   const places = new Set(
     nodes.flatMap(({ slices }) => slices.map(({ drvmId, nodeId }) => `${drvmId}/${nodeId}`)),
   );
+  const excluded = new Map<string, string[]>();
+  const excludedBy = (rule: NodeRule, { id, request }: LiveDrvm): string[] =>
+    excluded.getOrInsertComputed(id + JSON.stringify(rule), () => {
+      const whyNot = exclusionsOf(rule, peopleSettingsOf(request).queue?.partitions);
+      return nodes.flatMap((node) => (whyNot(queueNodeOf(node)) ? node.id : []));
+    });
+  const byId = new Map(drvms.map((drvm) => [drvm.id, drvm]));
   const records = drvms.flatMap(({ id: drvmId, dvos }) =>
     (processes.get(drvmId) ?? []).flatMap((process) => {
       const { pid, node, cpuMilli, memoryBytes, usedBytes, command, pinned, replicaGroup = null } = process;
@@ -115,12 +132,12 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         ...(pinned !== undefined && {
           pinnedBecause: commandWith(command, reviveMessage(pinned, process.pinnedText)),
         }),
+        ...(process.nodeRule && { excludedNodeIds: excludedBy(process.nodeRule, byId.get(drvmId)!) }),
         movedAtMs: movedAtMs.get(`${drvmId}/${pid}`) ?? null,
       };
     }),
   );
   const inside = Map.groupBy(records, ({ drvmId, nodeId }) => `${drvmId}/${nodeId}`);
-  const byId = new Map(drvms.map((drvm) => [drvm.id, drvm]));
   const demands = new Map(drvms.map((drvm) => [drvm.id, nodeTermsOf(drvm.request)]));
   const forbidden = new Set([...demands.values()].flatMap(({ forbid }) => forbid));
   const impaired = new Set(

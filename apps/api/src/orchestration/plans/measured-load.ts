@@ -1,4 +1,4 @@
-import { committedBytes, type ProcessRow, type SentText } from '@drvs/contracts';
+import { committedBytes, type NodeRule, type ProcessRow, type SentText } from '@drvs/contracts';
 
 export interface MeasuredProcess {
   pid: number;
@@ -14,6 +14,7 @@ export interface MeasuredProcess {
   pinned?: string;
   pinnedText?: SentText;
   replicaGroup?: string;
+  nodeRule?: NodeRule;
 }
 
 /** No process of one thread wants more. */
@@ -56,21 +57,23 @@ export function measuredLoad(
     }
     if (sum > reach) for (const { pid } of rows) wants.set(pid, (wants.get(pid)! * reach) / sum);
   }
-  return after.flatMap(({ pid, node, state, command, pinned, pinnedText, replicaGroup, ...memory }) =>
-    state === 'zombie'
-      ? []
-      : [
-          {
-            pid,
-            node,
-            cpuMilli: Math.round(wants.get(pid)!),
-            memoryBytes: committedBytes(memory),
-            usedBytes: memory.memoryBytes,
-            command,
-            pinned,
-            pinnedText,
-            replicaGroup,
-          },
-        ],
+  return after.flatMap(
+    ({ pid, node, state, command, pinned, pinnedText, replicaGroup, nodeRule, ...memory }) =>
+      state === 'zombie'
+        ? []
+        : [
+            {
+              pid,
+              node,
+              cpuMilli: Math.round(wants.get(pid)!),
+              memoryBytes: committedBytes(memory),
+              usedBytes: memory.memoryBytes,
+              command,
+              pinned,
+              pinnedText,
+              replicaGroup,
+              ...(nodeRule && { nodeRule }),
+            },
+          ],
   );
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { DrvsError } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
@@ -10,11 +10,12 @@ import { applyReport } from '../../supervisor/primary/usage.js';
 import { jobMethods } from '../job-methods.js';
 import { Attempt } from '../migration/attempt.js';
 import { LinuxPrimary } from '../primary.js';
-import { sshare } from '../slurm/fair-share.js';
+import { sprio, sshare } from '../slurm/fair-share.js';
 import { sacct } from '../slurm/sacct.js';
 import { sacctmgr } from '../slurm/sacctmgr.js';
 import { scancel } from '../slurm/scancel.js';
 import { scontrol } from '../slurm/scontrol.js';
+import { sinfo } from '../slurm/sinfo.js';
 import { squeue } from '../slurm/squeue.js';
 import { srun } from '../slurm/srun.js';
 import { parseIndexes } from './commands/ranges.js';
@@ -346,7 +347,7 @@ async function slurm(user: string, line: string, env = {}): Promise<string> {
   const [name, ...args] = line.split(' ');
   const { jobs, runs, scheduling, system } = primary;
   const deps = { ...system.parts, jobs, runs, scheduling };
-  const reply = await { sacct, sacctmgr, scancel, scontrol, squeue, sshare }[name](deps, {
+  const reply = await { sacct, sacctmgr, scancel, scontrol, sinfo, sprio, squeue, sshare }[name](deps, {
     args,
     user,
     manages: user === 'carla',
@@ -630,6 +631,210 @@ describe('on a node with two GPUs', () => {
     };
     await expect(start('-n1 --gpus=3', 'large')).rejects.toThrow('more GPUs than its job has');
     for (const [at, options] of steps.entries()) expect(await start(options, `${at}`)).toBe(expected[at]);
+  });
+});
+
+describe('with partitions', () => {
+  const [cpu, big] = [
+    { name: 'cpu', nodes: ['n1'], aliases: ['batch'], maxMinutes: 60 },
+    { name: 'big', features: ['avx512'], priorityTier: 2 },
+  ];
+  const sbatch = async (line: string, user = 'ana'): Promise<Job> => {
+    const { jobs, runs, scheduling, system } = primary;
+    const submitted = await jobMethods({ ...system.parts, jobs, runs, scheduling } as never)['job.submit'](
+      { script: '#!/bin/sh\n', user, options: ['--mem=64', ...line.split(' ').filter(Boolean)], args: [] },
+      { signal: new AbortController().signal },
+    );
+    return jobs.table.find(submitted.number)!;
+  };
+  const placeOf = async (job: Job): Promise<string> => {
+    await reaches(job, 'RUNNING');
+    return `${rowOf(job).partition} ${rowOf(job).nodes}`;
+  };
+  const setPolicy = (queue: object | undefined): void => {
+    linux.queue = queue;
+    primary.jobs.wake();
+  };
+
+  beforeEach(async () => {
+    nodes.push('n2');
+    linux.nodes = [
+      { name: 'n1', features: ['avx2'] },
+      { name: 'n2', features: ['avx2', 'avx512'] },
+    ];
+    linux.queue = { partitions: [cpu, big], qos: [{ name: 'urgent', priority: 5, maxMinutes: 10 }] };
+    await primary.system.parts.nodes.join(1);
+    primary.system.parts.files.stat = async () => ({ kind: 'directory' });
+  });
+
+  test.each([
+    ['-p nosuch', 'Invalid partition name specified', 'cpu, big'],
+    ['-q nosuch', 'Invalid qos specification', 'normal, preemptible, urgent'],
+    ['-C power9', 'Invalid feature specification', 'avx2, avx512'],
+    ['-C (avx2', 'Invalid feature specification', 'not closed'],
+    ['-C avx512', 'Requested node configuration is not available', 'partition cpu has no node'],
+    ['-w n2', 'Requested node configuration is not available', 'no node n2'],
+    ['--gres=gpu:h100:1', 'Requested node configuration is not available', 'type h100'],
+    ['--reservation=class', 'Requested reservation is invalid', 'no reservations'],
+    ['-t 61', 'Requested time limit is invalid', '01:00:00'],
+    ['-q urgent -t 11', 'QOSMaxWallDurationPerJobLimit', '00:10:00'],
+  ])('sbatch %s is refused with "%s"', async (line, message, cause) => {
+    const error = await sbatch(line).catch((thrown) => thrown);
+    expect(error.message).toContain(message);
+    expect(`${error.message} ${error.hint}`).toContain(cause);
+  });
+
+  test('a job that names two runs once, in the higher tier or in the one that has room', async () => {
+    expect(await placeOf(await sbatch('-p batch,big -c2'))).toBe('big n2');
+    expect(await placeOf(await sbatch('-p batch,big -c2'))).toBe('cpu n1');
+    await waits(await sbatch('-p batch,big -q urgent'), 'Resources');
+    expect(await slurm('ana', 'squeue -h -p batch -S i -o %i/%P/%q/%l')).toBe(
+      '2/cpu/normal/1:00:00\n3/cpu,big/urgent/10:00',
+    );
+    expect(await slurm('ana', 'sprio -h -o %i/%r/%n/%Q')).toBe('3/cpu/urgent/50000\n3/big/urgent/50000');
+    expect([started.length, primary.scheduling.counts.waiting]).toEqual([2, 1]);
+  });
+
+  test("Slurm's commands list the partitions, features and QOS", async () => {
+    setPolicy({ ...linux.queue, partitions: [cpu, big, { name: 'empty', nodes: ['gone'] }] });
+    expect(await slurm('ana', 'sinfo -h -o %P/%l/%D/%N/%f')).toBe(
+      'cpu*/1:00:00/1/n1/avx2\nbig/infinite/1/n2/avx2,avx512\nempty/infinite/0//(null)',
+    );
+    expect(await slurm('ana', 'scontrol -o show partition big')).toMatch(
+      /Default=NO.*Nodes=n2 PriorityTier=2/,
+    );
+    expect(await slurm('ana', 'sacctmgr -nP show qos urgent format=name,priority,maxwall')).toBe(
+      'urgent|5|00:10:00',
+    );
+  });
+
+  test('jobs that wait in one partition leave their limit to another, and the limit holds across both', async () => {
+    setPolicy({ partitions: [cpu, big], maxRunningJobs: 1 });
+    const other = await sbatch('-p big -c2', 'beto');
+    await reaches(other, 'RUNNING');
+    const blocked = await sbatch('-p big');
+    await reaches(await sbatch('-p cpu'), 'RUNNING');
+    exit(other, 0);
+    await reaches(other, 'COMPLETED');
+    await waits(blocked, 'QOSMaxJobsPerUserLimit');
+  });
+
+  test("a partition's limits count only the jobs in it", async () => {
+    setPolicy({ partitions: [{ ...cpu, maxCpus: 1, maxQueuedJobs: 2 }, big] });
+    for (const line of ['-p big -c2', '']) await reaches(await sbatch(line), 'RUNNING');
+    await waits(await sbatch(''), 'QOSMaxCpuPerUserLimit');
+    await expect(sbatch('')).rejects.toThrow('2 jobs that wait or run in the partition cpu');
+  });
+
+  test('only the listed projects use a partition or a QOS, also through scontrol update', async () => {
+    const projects = ['optics'];
+    linux.projects = [{ name: 'optics', since: 1, members: [{ id: 'id-ana', name: 'ana' }] }];
+    setPolicy({ partitions: [cpu, { ...big, projects }], qos: [{ name: 'urgent', projects }] });
+    await expect(sbatch('-p big', 'beto')).rejects.toThrow('account/partition');
+    await expect(sbatch('-q urgent', 'beto')).rejects.toThrow('Invalid qos');
+    const { id } = await sbatch('-H', 'beto');
+    await expect(slurm('beto', `scontrol update JobId=${id} Partition=big`)).rejects.toThrow(
+      'account/partition',
+    );
+    await expect(slurm('beto', `scontrol update JobId=${id} QOS=urgent`)).rejects.toThrow('Invalid qos');
+    expect(await placeOf(await sbatch('-p cpu,big', 'beto'))).toBe('cpu n1');
+    expect(await placeOf(await sbatch('-p big -q urgent'))).toBe('big n2');
+  });
+
+  test("an owner cannot undo a manager's choice of partition, nor raise a time limit past the partition's", async () => {
+    await sbatch('-H -p big -t 5');
+    await slurm('carla', 'scontrol update JobId=1 Partition=cpu');
+    await expect(slurm('ana', 'scontrol update JobId=1 Partition=big')).rejects.toThrow('a manager has set');
+    await expect(slurm('ana', 'scontrol update JobId=1 TimeLimit=61')).rejects.toThrow(
+      'time limit is invalid',
+    );
+  });
+
+  test.each([
+    ['is removed', [cpu], 'PartitionDown'],
+    ['has no node left', [cpu, { name: 'big', nodes: ['gone'] }], 'PartitionConfig'],
+  ])('the jobs of a partition that %s run on, or wait with the remedy', async (_, partitions, reason) => {
+    const first = await sbatch('-p big -c2 -t 5');
+    await reaches(first, 'RUNNING');
+    const second = await sbatch('-p big -t 5');
+    setPolicy({ partitions });
+    await waits(second, reason);
+    expect([first.state, rowOf(second).detail]).toEqual([
+      'RUNNING',
+      expect.stringContaining('Partition=NAME'),
+    ]);
+    await slurm('ana', 'scontrol update JobId=2 Partition=cpu');
+    expect(await placeOf(second)).toBe('cpu n1');
+  });
+
+  test('a migration and a forced drain keep a job in its partition, and its task lists the rule', async () => {
+    const job = await sbatch('-p big');
+    await reaches(job, 'RUNNING');
+    const { pid } = headOf(job);
+    await expect(async () =>
+      primary.methods['process.migrate']({ pid, to: 'n1', requestKey: 'k' }),
+    ).rejects.toThrow("n1 is not in its job's partition big");
+    expect(
+      await primary.methods['job.planDrain']({ node: 'n2', saves: false, isForced: true }),
+    ).toMatchObject({
+      moves: [],
+      waits: [{ pid, reason: expect.stringContaining('that its job may use') }],
+    });
+    expect(await primary.methods['process.list']({})).toMatchObject([{ nodeRule: { partition: 'big' } }]);
+  });
+
+  test('each job gets a GPU of the type that it names, on a node with two types', async () => {
+    const report = { ...REPORT, jobs: { ...REPORT.jobs, gpus: ['cdi:v/gpu=0', 'cdi:v/gpu=1'] } };
+    jest
+      .spyOn(primary.system.parts.nodes, 'reportOf')
+      .mockImplementation((index) => (index === 0 ? report : REPORT));
+    linux.nodes[0].gpuTypes = { 'cdi:v/gpu=0': 't4', 'cdi:v/gpu=1': 't4' };
+    setPolicy({ gpuTypes: [{ name: 'a100', gpus: ['n1/1'] }] });
+    const first = await sbatch('--gres=gpu:a100:1');
+    await reaches(first, 'RUNNING');
+    await waits(await sbatch('--gres=gpu:a100:1'), 'Resources');
+    const third = await sbatch('--gpus=t4:1');
+    await reaches(third, 'RUNNING');
+    expect([first, third].map((job) => headOf(job).record.reservation.gpus)).toEqual([
+      ['cdi:v/gpu=1'],
+      ['cdi:v/gpu=0'],
+    ]);
+    expect(await slurm('ana', 'sinfo -h -n n1 -o %G')).toBe('gpu:t4:1,gpu:a100:1');
+  });
+
+  test('a queue without them takes any partition for main, and obeys constraints and preferences', async () => {
+    setPolicy(undefined);
+    expect(await placeOf(await sbatch('--prefer=avx512'))).toBe('main n2');
+    expect(await placeOf(await sbatch('-p gpu -q long -C avx512'))).toBe('main n2');
+    expect(await slurm('ana', 'squeue -h -p gpu -o %i/%P/%q')).toBe('2/main/normal');
+  });
+
+  test('a job that release 0.5.0 stored with an ignored partition starts on any node', async () => {
+    await primary.handOver(5_000);
+    const submission = {
+      id: 1,
+      kind: 'batch',
+      at: 1,
+      weight: 1,
+      cwd: '/home',
+      partition: 'gone',
+      ...asking({ nodes: ['n2'] }),
+    };
+    const lines = [
+      { version: 1, lastId: 1 },
+      submission,
+      { id: 1, submission: 1, state: 'PENDING', name: 'old' },
+    ];
+    appendFileSync(`${path}/jobs.jsonl`, lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
+    await primary.jobs.table.payloads.write(1, {
+      argv: [],
+      env: {},
+      cwd: '/home',
+      stdin: false,
+      script: btoa('#!/bin/sh\n'),
+    });
+    await openPrimary();
+    expect(await placeOf(primary.jobs.table.find(1))).toBe('main n2');
   });
 });
 

@@ -11,18 +11,22 @@ import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { assignProject } from './accounting/projects.js';
 import { CommandPacer } from './commands/command-pacer.js';
+import { unknownReservation } from './job-error.js';
 import type { Payload } from './records/job-payloads.js';
-import { countOf, type Job, type Submission } from './records/job-record.js';
+import { countOf, type Job, partitionNamesOf, qosOf } from './records/job-record.js';
 import type { JobTable } from './records/job-table.js';
 import { MailRate } from './running/mail-rate.js';
-import { type CapacityDeps, largestSliceCpus, misfitOf } from './scheduling/capacity.js';
+import { type Applicant, admit } from './scheduling/admission.js';
+import type { CapacityDeps } from './scheduling/capacity.js';
 import { Dependencies } from './scheduling/dependencies.js';
 import {
-  demandOf,
-  limitSecondsOf,
-  requireQueuedWithin,
-  requireWithinPolicy,
-} from './scheduling/queue-limits.js';
+  partitionsOfJob,
+  policyOf,
+  qosNamed,
+  resolvePartitions,
+  resolveQos,
+} from './scheduling/partitions.js';
+import { requireQueuedWithin } from './scheduling/queue-limits.js';
 import { requireRoom } from './scheduling/queue-room.js';
 import { ScratchSpace } from './scheduling/scratch-space.js';
 
@@ -34,9 +38,12 @@ const REST_FACTOR = 4;
 const PAYLOAD_BYTES_PER_WEIGHT = 128;
 
 export interface NewJob {
-  submission: Omit<Submission, 'id' | 'at' | 'weight'>;
+  /** Its partitions and QOS are as the user gave them, until it is admitted. */
+  submission: Applicant;
   job: Omit<Job, 'id' | 'submission' | 'state'>;
   payload?: Payload;
+  /** The name of an advance reservation. */
+  reservation?: string;
 }
 
 export class Jobs {
@@ -83,28 +90,52 @@ export class Jobs {
   }
 
   /** Gives a new job the defaults of the queue's policy. @throws JobError if it could never start */
-  async admit({ submission, job }: NewJob): Promise<void> {
-    const { table, deps } = this;
-    const policy = deps.spec().linux?.queue ?? {};
+  async admit({ submission, job, reservation }: NewJob): Promise<void> {
+    const { deps } = this;
+    const policy = policyOf(deps);
+    if (reservation) throw unknownReservation();
     assignProject(deps, submission);
+    submission.qos = resolveQos(policy, submission, submission.qos);
+    const named = submission.partitions;
+    submission.partitions = resolvePartitions(policy, named);
+    submission.partition = submission.partitions ? undefined : named?.[0];
     submission.request.scratchMiB ??= policy.defaultScratchMiB;
-    job.limitSeconds = limitSecondsOf(policy, job.limitSeconds);
     if (submission.request.scratchMiB) await this.scratch.refresh();
-    this.requirePossible(submission);
-    requireQueuedWithin(policy, () =>
-      table
-        .active()
-        .filter((each) => table.submissionOf(each).user === submission.user)
-        .reduce((sum, each) => sum + countOf(each), job.indexes?.length ?? 1),
-    );
+    const { partition, limitSeconds } = admit(deps, this.scratch, submission, job.limitSeconds);
+    job.limitSeconds = limitSeconds;
+    if (submission.kind === 'run') submission.partitions &&= [partition.name];
+    this.requireQueueable(submission, job.indexes?.length ?? 1);
   }
 
-  /** @throws JobError if no node could ever hold the request, or the policy forbids it */
-  requirePossible(submission: Pick<Submission, 'user' | 'request'>): void {
-    const { deps } = this;
-    const misfit = misfitOf(deps, this.scratch, submission.request);
-    if (misfit) throw misfit;
-    requireWithinPolicy(deps.spec().linux?.queue ?? {}, demandOf({}, submission, largestSliceCpus(deps)));
+  /** @param moved jobs that are queued already, and are among the `count`. @throws JobError past a limit on queued jobs */
+  requireQueueable(submission: Applicant, count: number, moved: readonly Job[] = []): void {
+    const { table } = this;
+    const policy = policyOf(this.deps);
+    const queued = (isCounted: (job: Job) => boolean) => (): number =>
+      table
+        .active()
+        .filter(
+          (job) => table.submissionOf(job).user === submission.user && !moved.includes(job) && isCounted(job),
+        )
+        .reduce((sum, job) => sum + countOf(job), count);
+    const qos = qosOf(submission);
+    if (moved.length === 0)
+      requireQueuedWithin(
+        policy,
+        '',
+        queued(() => true),
+      );
+    requireQueuedWithin(
+      qosNamed(policy, qos) ?? {},
+      ` in the QOS ${qos}`,
+      queued((job) => qosOf(table.submissionOf(job)) === qos),
+    );
+    for (const partition of partitionsOfJob(policy, {}, submission))
+      requireQueuedWithin(
+        partition,
+        ` in the partition ${partition.name}`,
+        queued((job) => partitionNamesOf(job, table.submissionOf(job)).includes(partition.name)),
+      );
   }
 
   async #submit(request: NewJob, signal?: AbortSignal): Promise<Job> {

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   DrvsError,
+  type Localizable,
   type MigrationMode,
   type MigrationResult,
   msg,
@@ -47,7 +48,12 @@ interface MoveRequest {
   onStall(error: DrvsError): void;
 }
 
-type MigrationDeps = Parts<'table' | 'nodes' | 'announce' | 'isStopping'> & AttemptDeps & { freeze: Freeze };
+type MigrationDeps = Parts<'table' | 'nodes' | 'announce' | 'isStopping'> &
+  AttemptDeps & {
+    freeze: Freeze;
+    /** Why the task's job must not run on that node; undefined if it may. */
+    whyExcluded(task: Task, node: string): Localizable | undefined;
+  };
 
 export class Migrations {
   readonly #byKey = new Map<string, { pid: number; to: string; result: Promise<MigrationResult> }>();
@@ -113,7 +119,11 @@ export class Migrations {
     if (task.index === target)
       throw new DrvsError('InvalidInput', msg`process ${pid} is already on that node`, { field: 'to' });
     if (!this.deps.nodes.hasJoined(task.index)) throw this.deps.peers.unreachable(task.index);
-    this.deps.nodes.require(target);
+    const exclusion = this.deps.whyExcluded(task, this.deps.nodes.require(target).name);
+    if (exclusion)
+      throw new DrvsError('MigrationFailed', msg`process ${pid} was not migrated: ${exclusion}`, {
+        hint: 'Choose a node that its job may use.',
+      });
   }
 
   /** The target's agent checks what tasks use now. Jobs may still grow into what they have reserved. */

@@ -5,10 +5,10 @@ import { formatHosts } from '../jobs/commands/ranges.js';
 import { formatDuration } from '../jobs/commands/times.js';
 import { Exit, elapsedMsOf, OOM_SIGNAL, qosOf, type Step, sizeOf } from '../jobs/records/job-record.js';
 import { nodesOf } from '../jobs/records/job-row.js';
-import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { TASK_USER } from '../jobs/running/job-environment.js';
 import { cpusOfStep, worstStepOf } from '../jobs/running/steps.js';
 import { formatMiB } from './columns.js';
-import { exitTextOf, Listed, priorityOf, reasonOf, uidOf } from './job-selection.js';
+import { exitTextOf, Listed, partitionTextOf, priorityOf, reasonOf, uidOf } from './job-selection.js';
 import { eligibleOf, formatTres, nameOf, tresOf } from './squeue-fields.js';
 import { tableFields } from './tables.js';
 import { showInstant } from './time-format.js';
@@ -107,7 +107,8 @@ const VALUES = new Map<string, (row: Row) => string | number>([
   ['NNodes', (row) => (row.step ? partsOf(row).length : sizeOf(row.job, row.submission).parts)],
   ['NodeList', (row) => nodeListOf(row) || 'None assigned'],
   ['NTasks', ({ step }) => (step === 'batch' ? 1 : step ? ranksOf(step) : '')],
-  ['Partition', ofJob(({ submission }) => submission.partition ?? PARTITION)],
+  ['Partition', ofJob(partitionTextOf)],
+  ['Constraints', ofJob(({ submission }) => submission.request.constraint ?? '')],
   ['QOS', ofJob(({ submission }) => qosOf(submission))],
   ['Reason', ofJob(reasonOf)],
   ['ReqCPUS', cpusOf],

@@ -2,7 +2,7 @@
 import { MEMORY_OPTIONS } from './job-request.js';
 import { type OptionReader, type Options, optionsOf } from './options.js';
 
-const OF_ALLOCATION = `account= partition= qos= gres= gpus= gpus-per-node= gpus-per-task= cpus-per-gpu= exclusive? signal=
+const OF_ALLOCATION = `account= partition= qos= constraint= reservation= gres= gpus= gpus-per-node= gpus-per-task= cpus-per-gpu= exclusive? signal=
   mem-per-cpu= mem-per-gpu= mem|mem-per-node= time|timelimit=`;
 
 /** The prefix, and options as `OptionReader` takes them. The last spelling of each ends the name of its variable. */

@@ -1,6 +1,14 @@
 /** The options that `sbatch`, `srun` and `salloc` share. */
 
-import { type Localizable, msg, textsFields } from '@drvs/contracts';
+import {
+  defaultPartitionOf,
+  type Localizable,
+  MAIN_PARTITION,
+  msg,
+  PREEMPTIBLE_QOS,
+  textsFields,
+} from '@drvs/contracts';
+import { isInPartition } from '@drvs/policy';
 import { signalNamed } from '../../processes/signals.js';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { inheritedEnvironments } from '../activated-environments.js';
@@ -8,20 +16,22 @@ import { parseDuration, parseInstant } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
 import type { NewJob } from '../jobs/jobs.js';
 import type { Dependency, Submission } from '../jobs/records/job-record.js';
-import { definedOf, PARTITION } from '../jobs/running/job-environment.js';
+import { definedOf } from '../jobs/running/job-environment.js';
 import { defaultMemoryPerCpuMiB, jobSlices, nodeNamesOf } from '../jobs/scheduling/capacity.js';
+import { queueNodesOf } from '../jobs/scheduling/node-rules.js';
+import { partitionNamed, partitionsOf, policyOf, qosNamed } from '../jobs/scheduling/partitions.js';
 import type { Invocation, SlurmDeps } from './invocation.js';
 import { applyTresPerTask, parseMiB, REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 
 /** They describe another site, or hardware that a slice does not choose. */
-const WITHOUT_EFFECT = `partition|p= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
+const WITHOUT_EFFECT = `clusters|cluster|M= cluster-constraint= licenses|L=
   wckey= mcs-label= network= switches= contiguous spread-job use-min-nodes hint= threads-per-core= cores-per-socket= sockets-per-node=
   ntasks-per-core= ntasks-per-socket= extra-node-info|B= core-spec|S= thread-spec= cpu-freq= gpu-freq= mem-bind= gres-flags= acctg-freq=
   profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? get-user-env? extra= oom-kill-step?
   segment= spread-segments consolidate-segments stepmgr resv-ports?`;
 
-export const JOB_OPTIONS = `${REQUEST_OPTIONS} job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
+export const JOB_OPTIONS = `${REQUEST_OPTIONS} partition|p= qos|q= reservation= job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
   account|A= mail-type= mail-user= distribution|m= propagate? quiet|Q help|h ${WITHOUT_EFFECT}`;
 export const STREAM_OPTIONS = 'output|o= error|e= input|i= open-mode= export=';
 export const REFUSED_JOB_OPTIONS = `bb= bbf= container= container-id= deadline= gid= uid= gpu-bind= gpus-per-socket= mem-update=
@@ -37,39 +47,50 @@ export function newJobOf(
   options: Options,
   { user, personId, token, cwd, env }: Invocation,
   defaultName: string,
-  /** The caller applies `--qos`. */
-  appliesQos = false,
+  kind: 'batch' | 'interactive',
 ): NewJob {
   applyTresPerTask(options);
-  const { licenses = [] } = deps.spec().linux?.queue ?? {};
-  const ignored = optionsOf(WITHOUT_EFFECT).filter(
-    ({ name }) =>
-      options.has(name) &&
-      !(name === 'partition' && options.get(name) === PARTITION) &&
-      !(name === 'qos' && appliesQos) &&
-      !(name === 'licenses' && licenses.length > 0),
-  );
+  const policy = policyOf(deps);
+  const { licenses = [] } = policy;
+  const partitions = textOf(options, 'partition')?.split(',').filter(Boolean);
+  const givenQos = textOf(options, 'qos') || undefined;
+  const isUnfitQos = kind === 'interactive' && givenQos?.toLowerCase() === PREEMPTIBLE_QOS;
+  if (isUnfitQos && policy.qos?.length)
+    throw new JobError('Invalid qos specification', { hint: 'Only a batch job can be preemptible.' });
+  const qos = isUnfitQos ? undefined : givenQos;
+  // A queue that defines no partitions, or no QOS, takes any name for its only one.
+  const ignored = [
+    ...(!policy.partitions?.length && partitions?.some((name) => name !== MAIN_PARTITION)
+      ? ['partition']
+      : []),
+    ...(isUnfitQos || (qos && !qosNamed(policy, qos) && !policy.qos?.length) ? ['qos'] : []),
+    ...optionsOf(WITHOUT_EFFECT).flatMap(({ name }) =>
+      options.has(name) && !(name === 'licenses' && licenses.length > 0) ? name : [],
+    ),
+  ];
   const notices: Localizable[] =
-    ignored.length > 0 ? [msg`no effect here: ${ignored.map(({ name }) => `--${name}`).join(', ')}`] : [];
+    ignored.length > 0 ? [msg`no effect here: ${ignored.map((name) => `--${name}`).join(', ')}`] : [];
   if (options.has('mail-user'))
     notices.push('mail goes to the address of your DRVS account, not to --mail-user');
   const site = {
     nodes: nodeNamesOf(deps),
     defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(deps),
-    mostGpusPerNode: Math.max(0, ...jobSlices(deps).map(({ size }) => size.gpus)),
+    mostGpusPerNode: (gpuType: string | undefined) => mostGpusPerNode(deps, partitions, gpuType),
     licenses: licenses.map(({ name }) => name),
   };
   const request = requestOf(options, site, notices);
   const mailTypes = parsed(options, 'mail-type', (text) => parseMailTypes(text, notices));
   return {
+    reservation: options.get('reservation'),
     submission: {
-      kind: 'batch',
+      kind,
       user,
       personId: deps.people.idOf(user, personId),
       requestKey: token,
       cwd,
       request,
-      partition: textOf(options, 'partition')?.split(',')[0],
+      partitions,
+      qos,
       account: textOf(options, 'account'),
       warning: parsed(options, 'signal', parseWarning),
       mailTypes,
@@ -86,6 +107,22 @@ export function newJobOf(
       dependency: options.get('dependency') ? parseDependency(options.get('dependency')!) : undefined,
     },
   };
+}
+
+/** Of the nodes in the job's partitions. An unknown partition is refused later. */
+function mostGpusPerNode(deps: SlurmDeps, names: string[] = [], gpuType?: string): number {
+  const policy = policyOf(deps);
+  const partitions =
+    names.length > 0
+      ? names.flatMap((name) => partitionNamed(policy, name) ?? [])
+      : [defaultPartitionOf(partitionsOf(policy))!];
+  const nodes = queueNodesOf(deps).filter((node) => partitions.some((each) => isInPartition(each, node)));
+  const counts = jobSlices(deps)
+    .filter(({ size }) => nodes.some(({ name }) => name === size.node))
+    .map(({ size }) =>
+      gpuType ? (new Map(Object.entries(size.gpuTypes ?? {})).get(gpuType) ?? 0) : size.gpus,
+    );
+  return Math.max(0, ...counts);
 }
 
 export const noticeLines = (command: string, { notices = [] }: Pick<Submission, 'notices'>): string =>

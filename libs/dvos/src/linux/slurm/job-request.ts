@@ -7,13 +7,14 @@ import { type Options, parsed, parsePositive } from './options.js';
 
 export const MEMORY_OPTIONS = ['mem', 'mem-per-cpu', 'mem-per-gpu'];
 export const REQUEST_OPTIONS = `ntasks|n= nodes|N= ntasks-per-node|tasks-per-node= cpus-per-task|c= mincpus= mem= mem-per-cpu= mem-per-gpu=
-  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= ntasks-per-gpu= tres-per-task= tmp= exclusive? nodelist|w= exclude|x=`;
+  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= ntasks-per-gpu= tres-per-task= tmp= exclusive? nodelist|w= exclude|x=
+  constraint|C= prefer=`;
 const MAX_PARTS = 256;
 
 export interface Site {
   readonly nodes: readonly string[];
   readonly defaultMemoryPerCpuMiB: number;
-  readonly mostGpusPerNode?: number;
+  mostGpusPerNode?(gpuType: string | undefined): number;
   /** Those that the queue counts. */
   readonly licenses?: readonly string[];
 }
@@ -29,7 +30,7 @@ export function requestOf(given: Options, site: Site, notices: Localizable[]): J
     return known.length > 0 ? known : undefined;
   });
   const shape = shapeOf(options, nodes?.length ?? 1);
-  const gpus = gpusOf(options, shape, notices);
+  const gpus = gpusOf(options, shape);
   const ranksPerPart = Math.ceil(shape.ranks / shape.minParts);
   const gpusPerPart = gpus.gpus ?? (gpus.gpusPerRank ?? 0) * ranksPerPart;
   const count = (name: string): number => parsed(options, name, parsePositive) ?? 0;
@@ -45,6 +46,8 @@ export function requestOf(given: Options, site: Site, notices: Localizable[]): J
     isExclusive,
     nodes,
     excludedNodes,
+    constraint: options.get('constraint') || undefined,
+    preference: options.get('prefer') || undefined,
     scratchMiB: parsed(options, 'tmp', parseScratch) || undefined,
     licenses: site.licenses?.length
       ? parsed(options, 'licenses', (text) => parseLicenses(text, site.licenses!))
@@ -58,7 +61,7 @@ function withRanksPerGpu(given: Options): Options {
   if (perGpu === undefined) return given;
   const options = new Map(given);
   const shape = shapeOf(new Map([...given].filter(([name]) => name === 'nodes')), 1);
-  const { gpus, gpusPerRank } = gpusOf(given, shape, []);
+  const { gpus, gpusPerRank } = gpusOf(given, shape);
   const ranks = parsed(given, 'ntasks', parsePositive);
   const wanted = gpus && gpus * shape.minParts * perGpu;
   if (gpusPerRank || (!wanted && !ranks) || (wanted && ranks && wanted !== ranks))
@@ -71,10 +74,11 @@ function withRanksPerGpu(given: Options): Options {
 }
 
 /** `--gpus` is a total. If no node has that many, the job spans the fewest nodes that have. */
-function withNodesForGpus(options: Options, { mostGpusPerNode = 0 }: Site): Options {
-  const total = gpusOf(new Map([...options].filter(([name]) => name === 'gpus')), { minParts: 1 }, []).gpus;
+function withNodesForGpus(options: Options, site: Site): Options {
+  const total = gpusOf(new Map([...options].filter(([name]) => name === 'gpus')), { minParts: 1 }).gpus;
   const { minParts } = shapeOf(options, 1);
-  const { gpus = 0 } = gpusOf(options, { minParts }, []);
+  const { gpus = 0, gpuType } = gpusOf(options, { minParts });
+  const mostGpusPerNode = total && site.mostGpusPerNode?.(gpuType);
   if (!total || !mostGpusPerNode || gpus <= mostGpusPerNode || gpus !== Math.ceil(total / minParts))
     return options;
   const least = Math.ceil(total / mostGpusPerNode);
@@ -141,16 +145,13 @@ function shapeOf(options: Options, namedNodes: number): Shape {
 }
 
 /** `gpus` is 0 if the options ask for none expressly. */
-export function gpusOf(
-  options: Options,
-  { minParts }: Pick<Shape, 'minParts'>,
-  notices: Localizable[],
-): Partial<JobRequest> {
+export function gpusOf(options: Options, { minParts }: Pick<Shape, 'minParts'>): Partial<JobRequest> {
+  const types = new Set<string>();
   /** `[TYPE:]COUNT`, or a type alone. */
   const parseGpus = (text: string): number | null => {
     const [isValid, type, count = '1'] =
       /^(?:([\w.-]*[a-z][\w.-]*)(?::|$))?(\d{1,4})?$/i.exec(text.slice(0, 100)) ?? [];
-    if (type) notices.push(msg`the GPU type ${type} is ignored; the job gets any of the DRVM's GPUs`);
+    if (type) types.add(type.toLowerCase());
     return isValid === undefined ? null : Number(count);
   };
   const generic = parsed(options, 'gres', (text) => {
@@ -158,15 +159,18 @@ export function gpusOf(
     if (/^none$/i.test(text)) return 0;
     if (/^gpu(:|$)/.test(gpu!) && others.length === 0) return parseGpus(gpu!.slice('gpu:'.length));
     throw new JobError(
-      'Invalid generic resource (gres) specification: DRVS supports only --gres=gpu[:COUNT]',
+      'Invalid generic resource (gres) specification: DRVS supports only --gres=gpu[:TYPE][:COUNT]',
     );
   });
   const [inAll, perPart = generic, gpusPerRank] = ['gpus', 'gpus-per-node', 'gpus-per-task'].map((name) =>
     parsed(options, name, parseGpus),
   );
-  if (gpusPerRank) return { gpusPerRank };
+  if (types.size > 1)
+    throw new JobError('Invalid generic resource (gres) specification: a job can name only one type of GPU');
+  const [gpuType] = types;
+  if (gpusPerRank) return { gpusPerRank, gpuType };
   const gpus = perPart || Math.ceil((inAll ?? 0) / minParts);
-  if (gpus > 0) return { gpus, maxParts: minParts };
+  if (gpus > 0) return { gpus, gpuType, maxParts: minParts };
   return [inAll, perPart, gpusPerRank].includes(0) ? { gpus: 0 } : {};
 }
 

@@ -1,16 +1,24 @@
 /** The options with which `squeue`, `sacct` and `scancel` select jobs. */
 
-import type { JobState } from '@drvs/contracts';
+import type { JobState, QueuePolicy } from '@drvs/contracts';
 import { TASK_UID } from '@drvs/contracts';
 import { Parts } from '../../supervisor/primary/parts.js';
 import { sharesOf } from '../jobs/accounting/job-usage.js';
 import { parseHosts, splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Jobs } from '../jobs/jobs.js';
-import { hostOf, type Job, qosOf, type Submission, shownStateOf } from '../jobs/records/job-record.js';
+import {
+  hostOf,
+  type Job,
+  partitionNamesOf,
+  qosOf,
+  type Submission,
+  shownStateOf,
+} from '../jobs/records/job-record.js';
 import { nodesOf, type RowDeps } from '../jobs/records/job-row.js';
 import type { Selection } from '../jobs/records/job-table.js';
-import { PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { TASK_USER } from '../jobs/running/job-environment.js';
+import { policyOf, qosPriorityOf } from '../jobs/scheduling/partitions.js';
 import { type Options, wordsOf } from './options.js';
 
 export const STATE_CODES: Record<JobState | 'STOPPED', string> = {
@@ -37,6 +45,7 @@ export interface Listed extends Selection, RowDeps {
   readonly submission: Submission;
   readonly asker: string;
   readonly cluster: string;
+  readonly policy: QueuePolicy;
   readonly timeFormat?: string;
 }
 
@@ -56,6 +65,11 @@ export function selectJobs(
     (state) => ![...Object.entries(STATE_CODES).flat(), ...OTHER_STATES].includes(state),
   );
   if (unknown !== undefined) throw new JobError(`Invalid job state specified: ${unknown}`);
+  const policy = policyOf({ spec });
+  const partitions = list('partition')?.flatMap((name) => [
+    name,
+    policy.partitions?.find(({ aliases }) => aliases?.includes(name))?.name ?? name,
+  ]);
   const filters: [string[] | undefined, (job: Job, submission: Submission) => string[]][] = [
     [users, (_, { user, owner }) => (owner ? [user, String(owner.uid)] : [user])],
     [
@@ -63,8 +77,11 @@ export function selectJobs(
       (job) => [job.state, STATE_CODES[job.state], shownStateOf(job), STATE_CODES[shownStateOf(job)], 'ALL'],
     ],
     [list('name'), ({ name }) => [name]],
-    [list('partition'), (_, { partition = PARTITION }) => [partition]],
-    [list('qos'), (_, submission) => [qosOf(submission)]],
+    [
+      partitions,
+      (job, submission) => [...partitionNamesOf(job, submission), submission.partition ?? []].flat(),
+    ],
+    [list('qos')?.map((name) => name.toLowerCase()), (_, submission) => [qosOf(submission)]],
     [list('licenses'), (_, { request }) => Object.keys(request.licenses ?? {})],
     [list('account'), (_, { account = '' }) => [account]],
     [
@@ -79,6 +96,7 @@ export function selectJobs(
       asker,
       timeFormat,
       cluster: spec().drvmName,
+      policy,
       job,
       indexes: indexes && [...indexes],
       submission: jobs.table.submissionOf(job),
@@ -136,8 +154,16 @@ export const licensesOf = ({ submission }: Listed): string =>
     .map(([name, count]) => `${name}:${count}`)
     .join(',') || '(null)';
 
-/** The scheduler orders people by their usage alone. */
-export const priorityOf = ({ jobs, job, submission }: Listed): number =>
-  job.isHeld
-    ? 0
-    : Math.max(1, Math.round(FAIR_SHARE_WEIGHT * sharesOf(jobs.table, submission.user).fairShare));
+export const partitionTextOf = ({ job, submission }: Listed): string =>
+  partitionNamesOf(job, submission).join(',');
+
+export const fairShareFactorOf = ({ jobs, submission }: Listed): number =>
+  Math.max(1, Math.round(FAIR_SHARE_WEIGHT * sharesOf(jobs.table, submission.user).fairShare));
+
+/** One step of a QOS's priority outweighs any fair share, as in the scheduler. */
+export const qosFactorOf = ({ policy, submission }: Listed): number =>
+  FAIR_SHARE_WEIGHT * qosPriorityOf(policy, submission);
+
+/** As in Slurm, it leaves out the partition's tier, which comes before it. */
+export const priorityOf = (listed: Listed): number =>
+  listed.job.isHeld ? 0 : qosFactorOf(listed) + fairShareFactorOf(listed);

@@ -18,7 +18,7 @@ const reader = new OptionReader('', JOB_OPTIONS);
 const requested = (words) =>
   requestOf(
     reader.read(words).options,
-    { nodes: ['n1', 'n2'], defaultMemoryPerCpuMiB: 100, mostGpusPerNode: 4 },
+    { nodes: ['n1', 'n2'], defaultMemoryPerCpuMiB: 100, mostGpusPerNode: () => 4 },
     [],
   );
 
@@ -32,7 +32,7 @@ test.each([
   ['--ntasks=8 --gpus=4', { minParts: 1, maxParts: 1, gpus: 4 }],
   ['-N1 --gpus=8', { maxParts: 1, gpus: 8 }],
   ['--gres=gpu', { gpus: 1 }],
-  ['--gres=gpu:v100', { gpus: 1 }],
+  ['--gres=gpu:V100', { gpus: 1, gpuType: 'v100' }],
   ['-w n[1-3] --mem=0', { nodes: ['n1', 'n2'], minParts: 2, memoryMiB: undefined }],
 ])('%s', (line, request) => expect(requested(line.split(' '))).toMatchObject(request));
 

@@ -1,11 +1,12 @@
-/** A read-only `sacctmgr`. The queue's policy appears as the limits of the QOS `normal`, and of each person's association, and its projects as accounts. */
+/** A read-only `sacctmgr`. The queue's limits appear in each QOS that has no stricter one, and in each person's association, and its projects as accounts. */
 
-import type { Project } from '@drvs/contracts';
+import { NORMAL_QOS, PREEMPTIBLE_QOS, type Project, type Qos } from '@drvs/contracts';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { ACCOUNT, isMember, projectsOf } from '../jobs/accounting/projects.js';
 import { formatDuration } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
 import { TASK_USER } from '../jobs/running/job-environment.js';
+import { admits, policyOf, qosListOf } from '../jobs/scheduling/partitions.js';
 import { asksForValidAccounts, peopleOf } from './fair-share.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader } from './options.js';
@@ -67,12 +68,15 @@ export const sacctmgr: SlurmCommand = (deps, { args, env, user: asker }) => {
     (name) => wanted?.some((each) => each === name || (each === TASK_USER && name === asker)) ?? true,
   );
   const named = (settings.get('account') ?? settings.get('accounts'))?.toLowerCase().split(',');
+  const qosNames = (settings.get('name') ?? settings.get('names') ?? bare[0])?.toLowerCase().split(',');
   const withAssociations = options.has('associations') || words.some((word) => /^withassoc/i.test(word));
   const rows = rowsOf(
     deps,
     entity === 'users' && withAssociations ? 'associations' : entity,
     entity === 'associations' && !wanted ? ['', ...people] : people,
-  ).filter(({ project }) => project === undefined || (named?.includes(project.name) ?? true));
+  )
+    .filter(({ project }) => project === undefined || (named?.includes(project.name) ?? true))
+    .filter(({ qos }) => qos === undefined || (qosNames?.includes(qos.name.toLowerCase()) ?? true));
   const values = valuesOf(deps);
   const format = (settings.get('format') ?? 'ALL').replace(/[a-z]+/gi, (name) =>
     Object.hasOwn(ALIASES, name.toLowerCase()) ? ALIASES[name.toLowerCase()]! : name,
@@ -104,6 +108,13 @@ interface Row {
   readonly project?: Project;
   /** Of a DRVM without projects, which takes any name. */
   readonly account?: string;
+  readonly qos?: Qos;
+}
+
+/** `preemptible` is listed only in a queue that defines a QOS, since a plain Slurm has only `normal`. */
+function listedQosOf(deps: SlurmDeps): Qos[] {
+  const policy = policyOf(deps);
+  return qosListOf(policy).filter(({ name }) => policy.qos?.length || name !== PREEMPTIBLE_QOS);
 }
 
 function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly string[]): Row[] {
@@ -114,6 +125,7 @@ function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly 
       ...own.map((project) => ({ user, project })),
     ];
   };
+  if (entity === 'qos') return listedQosOf(deps).map((qos) => ({ user: '', qos }));
   if (entity === 'users') return users.map((user) => associationsOf(user)[0]!);
   if (entity === 'associations') return users.flatMap(associationsOf);
   return entity === 'accounts' ? associationsOf('') : [{ user: '' }];
@@ -135,25 +147,40 @@ function budgetOf({ user, project }: Row): string {
 
 function valuesOf(deps: SlurmDeps): Map<string, (row: Row) => string | number> {
   const { spec, people } = deps;
-  const { maxMinutes, maxRunningJobs = '', maxQueuedJobs = '', maxCpus, maxGpus } = spec().linux?.queue ?? {};
+  const limitOf = ({ qos }: Row, name: Extract<keyof Qos, `max${string}`>): number | undefined => {
+    const limits = [policyOf(deps)[name], qos?.[name]].filter((limit) => limit !== undefined);
+    return limits.length > 0 ? Math.min(...limits) : undefined;
+  };
+  const countOf = (name: 'maxRunningJobs' | 'maxQueuedJobs') => (row: Row) => limitOf(row, name) ?? '';
+  const tresOf = (row: Row): string =>
+    Object.entries({ cpu: limitOf(row, 'maxCpus'), 'gres/gpu': limitOf(row, 'maxGpus') })
+      .flatMap(([name, limit]) => (limit ? `${name}=${limit}` : []))
+      .join(',');
+  const allowedQosOf = ({ project }: Row): string =>
+    listedQosOf(deps)
+      .flatMap((qos) => (admits(qos, { account: project?.name, hasProject: !!project }) ? qos.name : []))
+      .join(',');
   const constants = {
-    Name: 'normal',
-    QOS: 'normal',
-    Priority: 0,
     GraceTime: '00:00:00',
     PreemptMode: 'cluster',
     UsageFactor: '1.000000',
     Cluster: spec().drvmName,
     Share: 1,
-    MaxWall: maxMinutes ? formatDuration(maxMinutes * 60) : '',
-    MaxJobs: maxRunningJobs,
-    MaxJobsPU: maxRunningJobs,
-    MaxSubmit: maxQueuedJobs,
-    MaxSubmitPU: maxQueuedJobs,
-    MaxTRESPU: [maxCpus && `cpu=${maxCpus}`, maxGpus && `gres/gpu=${maxGpus}`].filter(Boolean).join(','),
   };
   return new Map<string, (row: Row) => string | number>([
     ...Object.entries(constants).map(([name, value]): [string, () => string | number] => [name, () => value]),
+    ['Name', ({ qos }) => qos?.name ?? NORMAL_QOS],
+    ['QOS', allowedQosOf],
+    ['Priority', ({ qos }) => qos?.priority ?? 0],
+    [
+      'MaxWall',
+      (row) => (limitOf(row, 'maxMinutes') ? formatDuration(limitOf(row, 'maxMinutes')! * 60) : ''),
+    ],
+    ['MaxJobs', countOf('maxRunningJobs')],
+    ['MaxJobsPU', countOf('maxRunningJobs')],
+    ['MaxSubmit', countOf('maxQueuedJobs')],
+    ['MaxSubmitPU', countOf('maxQueuedJobs')],
+    ['MaxTRESPU', tresOf],
     ['Account', ({ project, account = ACCOUNT }) => project?.name ?? account],
     ['Def Acct', ({ user }) => rowsOf(deps, 'users', [user])[0]!.project?.name ?? ACCOUNT],
     ['GrpTRESMins', budgetOf],

@@ -113,7 +113,7 @@ export async function batchJobOf(
     options,
     invocation,
     given.has('wrap') ? 'wrap' : basename(path ?? 'sbatch'),
-    isPreemptible,
+    'batch',
   );
   const { submission } = request;
   if (ignored.length > 0)

@@ -1,4 +1,5 @@
-import { TASK_UID } from '@drvs/contracts';
+import { type Partition, TASK_UID } from '@drvs/contracts';
+import { isInPartition } from '@drvs/policy';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/commands/ranges.js';
 import { formatDuration } from '../jobs/commands/times.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
@@ -12,12 +13,14 @@ import {
   sizeOf,
 } from '../jobs/records/job-record.js';
 import { nodesOf } from '../jobs/records/job-row.js';
-import { filesOf, PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { filesOf, TASK_USER } from '../jobs/running/job-environment.js';
 import { KILL_WAIT_MS } from '../jobs/running/runs.js';
 import { defaultMemoryPerCpuMiB } from '../jobs/scheduling/capacity.js';
 import { formatDependency } from '../jobs/scheduling/dependencies.js';
+import { DEFAULT_TIER, partitionNamed, policyOf } from '../jobs/scheduling/partitions.js';
 import { MAX_QUEUED_RECORDS } from '../jobs/scheduling/queue-room.js';
 import { formatMiB } from './columns.js';
+import { qosWeightOf } from './fair-share.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import {
   exitTextOf,
@@ -25,6 +28,7 @@ import {
   inOrder,
   type Listed,
   licensesOf,
+  partitionTextOf,
   priorityOf,
   reasonOf,
   selectJobs,
@@ -32,8 +36,8 @@ import {
   uidOf,
 } from './job-selection.js';
 import { SLURM_VERSION } from './options.js';
-import { gresOf, type NodeInfo, nodeInfos, nodesNamed } from './sinfo.js';
-import { eligibleOf, endOf, indexesOf, tresOf } from './squeue-fields.js';
+import { featuresTextOf, type NodeInfo, nodeInfos, nodesNamed, shownPartitionsOf } from './sinfo.js';
+import { eligibleOf, endOf, gresTextOf, indexesOf, tresOf } from './squeue-fields.js';
 import { showInstant } from './time-format.js';
 
 /** Lines of `Name=value`. Undefined values are left out. */
@@ -69,13 +73,23 @@ export function show(
     const licenses = licenseEntries(deps).map((entry) => textOf(entry).trimEnd());
     return licenses.length > 0 ? licenses : ['No licenses configured in Slurm.'];
   }
-  if (is('partitions')) return [textOf(partitionOf(deps))];
+  if (is('reservations')) {
+    if (subject) throw new JobError(`Reservation ${subject} not found`, { prefix: '' });
+    return ['No reservations in the system'];
+  }
+  if (is('partitions')) {
+    const partitions = shownPartitionsOf(deps).filter(
+      ({ name }) => subject === undefined || name === partitionNamed(policyOf(deps), subject)?.name,
+    );
+    if (partitions.length === 0) throw new JobError(`Partition ${subject} not found`, { prefix: '' });
+    return partitions.map((partition) => textOf(partitionOf(deps, partition)));
+  }
   if (is('nodes')) {
     const nodes = nodeInfos(deps).filter(
       ({ name }) => subject === undefined || nodesNamed(deps, parseHosts(subject)).includes(name),
     );
     if (nodes.length === 0) throw new JobError(`Node ${subject} not found`);
-    return nodes.map((node) => textOf(nodeOf(node)));
+    return nodes.map((node) => textOf(nodeOf(node, shownPartitionsOf(deps))));
   }
   if (!is('jobs', 'jobid')) throw new JobError(`show ${given} is not supported by DRVS`);
   const listed = selectJobs(deps, subject ? [subject] : undefined, new Map(), user).filter(
@@ -132,7 +146,7 @@ function jobOf(listed: Listed): Entry {
       EndTime: showInstant(listed, endOf(listed)),
       Deadline: 'N/A',
     },
-    { Partition: submission.partition ?? PARTITION },
+    { Partition: partitionTextOf(listed) },
     {
       ReqNodeList: formatHosts(request.nodes ?? []) || '(null)',
       ExcNodeList: formatHosts(request.excludedNodes ?? []) || '(null)',
@@ -148,10 +162,15 @@ function jobOf(listed: Listed): Entry {
       MinTmpDiskNode: formatMiB(request.scratchMiB ?? 0),
     },
     {
-      Features: '(null)',
+      Features: request.constraint ?? '(null)',
+      Prefer: request.preference,
       OverSubscribe: request.isExclusive ? 'NO' : 'OK',
       Contiguous: 0,
       Licenses: licensesOf(listed),
+    },
+    {
+      TresPerNode: request.gpus && gresTextOf(request.gpus, request.gpuType),
+      TresPerTask: request.gpusPerRank && gresTextOf(request.gpusPerRank, request.gpuType),
     },
     { Command: submission.command ?? '(null)' },
     { WorkDir: submission.cwd },
@@ -164,29 +183,33 @@ function jobOf(listed: Listed): Entry {
   ];
 }
 
-const nodeOf = (node: NodeInfo): Entry => [
+const nodeOf = (node: NodeInfo, partitions: readonly Partition[]): Entry => [
   { NodeName: node.name },
   { CPUAlloc: node.takenCpus, CPUTot: node.cpus },
-  { AvailableFeatures: '(null)' },
-  { ActiveFeatures: '(null)' },
-  { Gres: gresOf(node) },
+  { AvailableFeatures: featuresTextOf(node) },
+  { ActiveFeatures: featuresTextOf(node) },
+  { Gres: node.gres },
   { RealMemory: node.memoryMiB, AllocMem: node.takenMiB },
   { State: node.state.toUpperCase(), ThreadsPerCore: 1 },
-  { Partitions: PARTITION },
+  {
+    Partitions:
+      partitions.flatMap((each) => (isInPartition(each, node) ? each.name : [])).join(',') || undefined,
+  },
 ];
 
-function partitionOf(deps: SlurmDeps): Entry {
-  const nodes = nodeInfos(deps);
-  const { defaultMinutes, maxMinutes } = deps.spec().linux?.queue ?? {};
+function partitionOf(deps: SlurmDeps, partition: Partition): Entry {
+  const nodes = nodeInfos(deps).filter((node) => isInPartition(partition, node));
+  const { defaultMinutes, maxMinutes, projects, isDefault, priorityTier = DEFAULT_TIER } = partition;
   return [
-    { PartitionName: PARTITION },
-    { AllowGroups: 'ALL', AllowAccounts: 'ALL', AllowQos: 'ALL' },
+    { PartitionName: partition.name },
+    { AllowGroups: 'ALL', AllowAccounts: projects?.join(',') || 'ALL', AllowQos: 'ALL' },
     {
-      Default: 'YES',
+      Default: isDefault ? 'YES' : 'NO',
       DefaultTime: defaultMinutes ? formatDuration(defaultMinutes * 60) : 'NONE',
       MaxTime: formatDuration(maxMinutes && maxMinutes * 60),
     },
-    { Nodes: formatHosts(nodes.map(({ name }) => name)) },
+    { Nodes: formatHosts(nodes.map(({ name }) => name)) || '(null)' },
+    { PriorityTier: priorityTier },
     { State: 'UP', TotalCPUs: nodes.reduce((sum, { cpus }) => sum + cpus, 0), TotalNodes: nodes.length },
     { DefMemPerCPU: defaultMemoryPerCpuMiB(deps) },
   ];
@@ -219,6 +242,7 @@ function configOf(deps: SlurmDeps): string[] {
     MinJobAge: '300 sec',
     PriorityType: 'priority/multifactor',
     PriorityWeightFairShare: FAIR_SHARE_WEIGHT,
+    PriorityWeightQOS: qosWeightOf(policyOf(deps)),
     // Toil polls at this interval.
     SchedulerTimeSlice: '1 sec',
     SelectType: 'select/cons_tres',

@@ -1,5 +1,5 @@
 /** `scontrol update`. Everything is checked before anything changes. */
-import { JobRequest } from '@drvs/contracts';
+import { JobRequest, PREEMPTIBLE_QOS } from '@drvs/contracts';
 import { changeJobs } from '../jobs/commands/job-control.js';
 import {
   denied,
@@ -10,8 +10,24 @@ import {
 } from '../jobs/commands/job-rights.js';
 import { parseInstant } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
-import { countOf, hasEnded, isDisplaced, isRunning, Job, Submission } from '../jobs/records/job-record.js';
+import {
+  countOf,
+  hasEnded,
+  isDisplaced,
+  isRunning,
+  Job,
+  qosOf,
+  Submission,
+} from '../jobs/records/job-record.js';
+import { admit } from '../jobs/scheduling/admission.js';
 import { Dependencies } from '../jobs/scheduling/dependencies.js';
+import {
+  partitionsOfJob,
+  policyOf,
+  qosNamed,
+  resolvePartitions,
+  resolveQos,
+} from '../jobs/scheduling/partitions.js';
 import { limitSecondsOf } from '../jobs/scheduling/queue-limits.js';
 import { requireRoomToChange } from '../jobs/scheduling/queue-room.js';
 import { SlurmDeps } from './invocation.js';
@@ -33,6 +49,9 @@ const SIZE_SETTINGS = [
   'mintmpdisknode',
 ];
 
+/** They decide where and on which terms a job runs. */
+const PLACE_SETTINGS = ['partition', 'qos', 'features'];
+
 /** @param settings by their names in lower case. @throws JobError */
 export function updateJobs(
   deps: SlurmDeps,
@@ -41,7 +60,7 @@ export function updateJobs(
   settings: Options,
 ): Promise<void> {
   const selected = all.filter(({ job }) => !hasEnded(job));
-  const names = [...settings.keys()].filter((name) => !SIZE_SETTINGS.includes(name));
+  const names = [...settings.keys()].filter((name) => ![...SIZE_SETTINGS, ...PLACE_SETTINGS].includes(name));
   // A job's name and its other settings decide when it runs, and so what it finds and overwrites.
   if (
     [...settings.keys()].some((name) => name !== 'timelimit') &&
@@ -55,9 +74,9 @@ export function updateJobs(
     name === 'timelimit' ? limitChange(deps, actor, selected, settings) : changeOf(deps, settings, name),
   );
   if (selected.length === 0) throw new JobError('Job has already finished');
-  const isResizing = names.length < settings.size;
-  if (isResizing) changes.push(sizeChange(deps, selected, settings));
-  const decisions = [...names, ...(isResizing ? ['size'] : [])].filter((name) => UNDOES.has(name));
+  const isResizing = SIZE_SETTINGS.some((name) => settings.has(name));
+  if (names.length < settings.size) changes.push(submissionChange(deps, selected, settings, isResizing));
+  const decisions = [...settings.keys(), ...(isResizing ? ['size'] : [])].filter((name) => UNDOES.has(name));
   if (isBound(deps, actor)) for (const name of decisions) requireNotUndone(deps, selected, name, settings);
   const fields: Partial<Job> = Object.assign({}, ...changes.filter((change) => typeof change === 'object'));
   requireRoomToChange(deps.jobs.table, selected, fields);
@@ -83,7 +102,7 @@ const UNDOES = new Map<string, (text: string, job: Job, submission: Submission) 
   ],
   ['nice', (text, { nice = 0 }) => parseInteger(text)! < nice],
   ['dependency', (_, { dependency }) => dependency !== undefined],
-  ['size', () => true],
+  ...['size', ...PLACE_SETTINGS].map((name): [string, () => boolean] => [name, () => true]),
 ]);
 
 function requireNotUndone(
@@ -132,36 +151,92 @@ function limitChange(
       'Access/permission denied\nOnly a manager of the DRVM can raise the time limit of a running job.',
       { code: 'NotAllowed' },
     );
-  limitSecondsOf(deps.spec().linux!.queue ?? {}, seconds);
+  const policy = policyOf(deps);
+  limitSecondsOf(policy, seconds);
+  // `submissionChange` checks the limit against a new partition or QOS.
+  if (!PLACE_SETTINGS.some((name) => settings.has(name)))
+    for (const { job, submission } of selected) {
+      const longest = partitionsOfJob(policy, job, submission)
+        .toSorted((a, b) => (a.maxMinutes ?? Number.MAX_VALUE) - (b.maxMinutes ?? Number.MAX_VALUE))
+        .at(-1);
+      limitSecondsOf(policy, seconds, longest, qosNamed(policy, qosOf(submission)));
+    }
   return { limitSeconds: asked };
 }
 
-/** The jobs of an array share their request, so all must still wait. */
-function sizeChange(deps: SlurmDeps, selected: readonly Listed[], settings: Options): Change {
-  const { table } = deps.jobs;
+/**
+ * The jobs of an array share their submission, so all must still wait. Only the partition can change for the rest of an array
+ * that has begun, since each run records its own.
+ */
+function submissionChange(
+  deps: SlurmDeps,
+  selected: readonly Listed[],
+  settings: Options,
+  isResizing: boolean,
+): Change {
+  const { table, scratch } = deps.jobs;
   const isSelected = (member: Job): boolean =>
     selected.some(({ job, indexes }) => job === member && (indexes?.length ?? 1) === countOf(job));
-  const requests = new Map<Submission, JobRequest>();
+  const isWaiting = (job: Job): boolean => job.state === 'PENDING' && !job.run && !deps.jobs.isBusy(job);
+  const isMoving = PLACE_SETTINGS.some((name) => settings.has(name));
+  const concernsAll = isResizing || settings.has('qos') || settings.has('features');
+  const subject = isResizing ? 'size' : 'partition, QOS or features';
+  const changes = new Map<Submission, Partial<Submission>>();
   for (const submission of new Set(selected.map((listed) => listed.submission))) {
-    const members = table.membersOf(submission.id);
-    if (
-      submission.kind !== 'batch' ||
-      members.some((job) => job.state !== 'PENDING' || job.run || deps.jobs.isBusy(job))
-    )
+    const all = table.membersOf(submission.id);
+    const members = isResizing ? all : all.filter(concernsAll ? (job) => !hasEnded(job) : isWaiting);
+    if ((isResizing && submission.kind !== 'batch') || members.length === 0 || !members.every(isWaiting))
       throw new JobError(
-        'Job is no longer pending execution\nOnly a batch job that has not started can change its size.',
+        `Job is no longer pending execution\nOnly a ${isResizing ? 'batch ' : ''}job that has not started can change its ${subject}.`,
       );
     if (!members.every(isSelected))
-      throw new JobError('The jobs of an array can change their size only together.');
-    const request = resized(submission.request, settings);
-    if (submission.isSavedAtLimit && request.maxParts > 1)
+      throw new JobError(`The jobs of an array can change their ${subject} only together.`);
+    const change = placed(deps, submission, settings);
+    if (isResizing) Object.assign(change, { request: resized(change.request, settings), isResized: true });
+    if (submission.isSavedAtLimit && change.request.maxParts > 1)
       throw new JobError('A job with --requeue-checkpoint has one node.');
-    deps.jobs.requirePossible({ ...submission, request });
-    requests.set(submission, request);
+    const limits = settings.has('timelimit')
+      ? [parsed(settings, 'timelimit', parseLimit)]
+      : members.map(({ limitSeconds }) => limitSeconds);
+    const seconds = Math.max(...limits.map((limit) => limit || Number.POSITIVE_INFINITY));
+    const changed = { ...submission, ...change };
+    admit(deps, scratch, changed, isMoving ? seconds : undefined);
+    if (isMoving)
+      deps.jobs.requireQueueable(
+        changed,
+        members.reduce((sum, job) => sum + countOf(job), 0),
+        members,
+      );
+    changes.set(submission, change);
   }
   return (job) => {
     const submission = table.submissionOf(job);
-    table.saveLater(Object.assign(submission, { request: requests.get(submission), isResized: true }));
+    table.saveLater(Object.assign(submission, changes.get(submission)));
+  };
+}
+
+function placed(
+  deps: SlurmDeps,
+  submission: Submission,
+  settings: Options,
+): Pick<Submission, 'request' | 'partitions' | 'qos'> {
+  const policy = policyOf(deps);
+  const [partition, givenQos, features] = PLACE_SETTINGS.map((name) => textOf(settings, name));
+  const qos = givenQos === undefined ? submission.qos : resolveQos(policy, submission, givenQos || undefined);
+  if (givenQos !== undefined && (qos === PREEMPTIBLE_QOS) !== (qosOf(submission) === PREEMPTIBLE_QOS))
+    throw new JobError('Invalid qos specification', {
+      hint: 'A job is preemptible or not from its submission on. Submit it again.',
+    });
+  return {
+    qos,
+    partitions:
+      partition === undefined
+        ? submission.partitions
+        : resolvePartitions(policy, partition.split(',').filter(Boolean)),
+    request:
+      features === undefined
+        ? submission.request
+        : { ...submission.request, constraint: features || undefined },
   };
 }
 

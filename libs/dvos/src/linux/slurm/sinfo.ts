@@ -1,10 +1,13 @@
-/** The nodes are the DRVM's slices, in one partition. */
+/** The nodes are the DRVM's slices. Each is listed in every partition that has it. */
 
-import { QueuePolicy } from '@drvs/contracts';
+import { defaultPartitionOf, type Partition } from '@drvs/contracts';
+import { isInPartition } from '@drvs/policy';
 import { formatHosts, parseHosts } from '../jobs/commands/ranges.js';
 import { formatShortDuration } from '../jobs/commands/times.js';
-import { PARTITION } from '../jobs/running/job-environment.js';
 import { jobSlices, nodeNamesOf } from '../jobs/scheduling/capacity.js';
+import { countGpuTypes, formatGpus } from '../jobs/scheduling/gpu-types.js';
+import { queueNodesOf } from '../jobs/scheduling/node-rules.js';
+import { DEFAULT_TIER, partitionNamed, partitionsOf, policyOf } from '../jobs/scheduling/partitions.js';
 import { columnsOf, comparing, constantFields, type Field, linesOf } from './columns.js';
 import { readWithVariables } from './input-variables.js';
 import type { SlurmCommand, SlurmDeps } from './invocation.js';
@@ -22,6 +25,7 @@ const SHORT_STATES = {
   draining: 'drng',
   drained: 'drain',
   down: 'down',
+  'n/a': 'n/a',
 };
 
 const REASONS: Partial<Record<NodeInfo['state'], string>> = {
@@ -40,19 +44,56 @@ export interface NodeInfo {
   takenCpus: number;
   memoryMiB: number;
   takenMiB: number;
-  gpus: number;
-  takenGpus: number;
-  policy: QueuePolicy;
+  features: string[];
+  gres: string;
+  usedGres: string;
 }
+
+/** A node in one partition. */
+type Member = NodeInfo & { partition: Partition };
+
+/** Stands in for the nodes of a partition that has none. */
+const NO_NODE: NodeInfo = {
+  name: '',
+  state: 'n/a',
+  cpus: 0,
+  takenCpus: 0,
+  memoryMiB: 0,
+  takenMiB: 0,
+  features: [],
+  gres: '(null)',
+  usedGres: '(null)',
+};
+
+/** With the times of the whole queue where those apply, and `isDefault` set. */
+export function shownPartitionsOf(deps: SlurmDeps): Partition[] {
+  const policy = policyOf(deps);
+  const all = partitionsOf(policy);
+  return all.map((partition) => {
+    const maxMinutes = Math.min(
+      ...[policy, partition].map((each) => each.maxMinutes ?? Number.POSITIVE_INFINITY),
+    );
+    const usual = partition.defaultMinutes ?? policy.defaultMinutes;
+    return {
+      ...partition,
+      isDefault: partition === defaultPartitionOf(all),
+      defaultMinutes: usual && Math.min(usual, maxMinutes),
+      maxMinutes: Number.isFinite(maxMinutes) ? maxMinutes : undefined,
+    };
+  });
+}
+
+export const featuresTextOf = ({ features }: NodeInfo): string => features.join(',') || '(null)';
 
 export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
   const slices = jobSlices(deps);
+  const features = new Map(queueNodesOf(deps).map((node) => [node.name, node.features]));
   const tasks = Map.groupBy(deps.table.alive(), ({ index }): number | undefined => index);
   return nodeNamesOf(deps)
     .map((name): NodeInfo => {
       const index = deps.peers.all().find(({ nodeName }) => nodeName === name)?.index;
       const slice = slices.find((each) => each.index === index);
-      const { cpus = 0, memoryMiB = 0, gpus = 0 } = slice?.size ?? {};
+      const { cpus = 0, memoryMiB = 0, gpuTypes = {} } = slice?.size ?? {};
       const held = (tasks.get(index) ?? []).flatMap(
         (task) => (task.state !== 'lost' && !task.record.container && task.record.reservation) || [],
       );
@@ -62,6 +103,12 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
       const open = takenCpus === 0 ? 'idle' : takenCpus < cpus ? 'mixed' : 'allocated';
       const isDown = !slice && index !== undefined;
       const state = isDown ? 'down' : slice?.isOpen ? open : takenCpus > 0 ? 'draining' : 'drained';
+      const used = countGpuTypes(
+        deps.spec().linux,
+        name,
+        held.flatMap(({ gpus }) => gpus),
+      );
+      const unused = Object.fromEntries(Object.keys(gpuTypes).map((type) => [type, 0]));
       return {
         name,
         state,
@@ -69,31 +116,34 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
         takenCpus: Math.min(cpus, takenCpus),
         memoryMiB,
         takenMiB,
-        gpus,
-        takenGpus: gpus - (slice?.freeGpus.length ?? 0),
-        policy: deps.spec().linux?.queue ?? {},
+        features: features.get(name) ?? [],
+        gres: formatGpus(gpuTypes) || '(null)',
+        usedGres: formatGpus({ ...unused, ...used }) || '(null)',
       };
     })
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
 
-export const gresOf = ({ gpus }: NodeInfo): string => (gpus > 0 ? `gpu:${gpus}` : '(null)');
-
 /** The host name of a task, which SLURMD_NODENAME has, stands for the node that it is on. */
 export const nodesNamed = ({ table }: SlurmDeps, hosts: readonly string[]): string[] =>
   hosts.map((host) => table.find(Number(/^task-(\d+)$/.exec(host)?.[1]))?.record.node ?? host);
 
+/** A line without a column of partitions may have a node several times. */
+const distinct = (members: NodeInfo[]): NodeInfo[] =>
+  [...new Map(members.map((node) => [node.name, node])).values()].filter(({ name }) => name !== NO_NODE.name);
+
 /** Allocated, idle, other, total. */
-function countsOf(nodes: NodeInfo[], size: (node: NodeInfo) => number): number[] {
+function countsOf(members: NodeInfo[], size: (node: NodeInfo) => number): number[] {
+  const nodes = distinct(members);
   const sum = (of: (node: NodeInfo) => number): number => nodes.reduce((all, node) => all + of(node), 0);
   const taken = (node: NodeInfo): number => Math.min(size(node), node.takenCpus);
   const idle = sum((node) => (['idle', 'mixed'].includes(node.state) ? size(node) - taken(node) : 0));
   return [sum(taken), idle, sum(size) - sum(taken) - idle, sum(size)];
 }
 
-const SUMMARIES: readonly Field<NodeInfo[]>[] = [
-  ['D', 'Nodes', 'NODES', (nodes) => nodes.length],
-  ['N', 'NodeList', 'NODELIST', (nodes) => formatHosts(nodes.map(({ name }) => name))],
+const SUMMARIES: readonly Field<Member[]>[] = [
+  ['D', 'Nodes', 'NODES', (nodes) => distinct(nodes).length],
+  ['N', 'NodeList', 'NODELIST', (nodes) => formatHosts(distinct(nodes).map(({ name }) => name))],
   ['C', 'CPUsState', 'CPUS(A/I/O/T)', (nodes) => countsOf(nodes, ({ cpus }) => cpus).join('/')],
   ['F', 'NodeAIOT', 'NODES(A/I/O/T)', (nodes) => countsOf(nodes, () => 1).join('/')],
   [
@@ -107,31 +157,36 @@ const SUMMARIES: readonly Field<NodeInfo[]>[] = [
   ],
 ];
 /** Nodes that agree in these share a line. */
-const PROPERTIES: readonly Field<NodeInfo[]>[] = [
-  ['P', 'Partition', 'PARTITION', () => `${PARTITION}*`],
-  ['R', 'PartitionName', 'PARTITION', () => PARTITION],
+const PROPERTIES: readonly Field<Member[]>[] = [
+  [
+    'P',
+    'Partition',
+    'PARTITION',
+    ([node]) => `${node!.partition.name}${node!.partition.isDefault ? '*' : ''}`,
+  ],
+  ['R', 'PartitionName', 'PARTITION', ([node]) => node!.partition.name],
   ['a', 'Available', 'AVAIL', () => 'up'],
-  ['l', 'Time', 'TIMELIMIT', ([node]) => minutesText(node!.policy.maxMinutes, 'infinite')],
-  ['L', 'DefaultTime', 'DEFAULTTIME', ([node]) => minutesText(node!.policy.defaultMinutes, 'n/a')],
-  ['f', 'Features', 'AVAIL_FEATURES', () => '(null)'],
+  ['l', 'Time', 'TIMELIMIT', ([node]) => minutesText(node!.partition.maxMinutes, 'infinite')],
+  ['L', 'DefaultTime', 'DEFAULTTIME', ([node]) => minutesText(node!.partition.defaultMinutes, 'n/a')],
+  ['f', 'Features', 'AVAIL_FEATURES', ([node]) => featuresTextOf(node!)],
+  ['b', 'features_act', 'ACTIVE_FEATURES', ([node]) => featuresTextOf(node!)],
+  ['p', 'PriorityTier', 'PRIO_TIER', ([node]) => node!.partition.priorityTier ?? DEFAULT_TIER],
   ['t', 'StateCompact', 'STATE', ([node]) => SHORT_STATES[node!.state]],
   ['T', 'StateLong', 'STATE', ([node]) => node!.state],
   ['n', 'NodeHost', 'HOSTNAMES', ([node]) => node!.name],
   ['c', 'CPUs', 'CPUS', ([node]) => node!.cpus],
   ['m', 'Memory', 'MEMORY', ([node]) => node!.memoryMiB],
   ['e', 'FreeMem', 'FREE_MEM', ([node]) => Math.max(0, node!.memoryMiB - node!.takenMiB)],
-  ['G', 'Gres', 'GRES', ([node]) => gresOf(node!)],
+  ['G', 'Gres', 'GRES', ([node]) => node!.gres],
   ['', 'AllocMem', 'ALLOCMEM', ([node]) => node!.takenMiB],
   ['E', 'Reason', 'REASON', ([node]) => REASONS[node!.state] ?? 'none'],
   ['o', 'NodeAddr', 'NODE_ADDR', ([node]) => node!.name],
   ['X', 'Sockets', 'SOCKETS', ([node]) => node!.cpus],
   ['z', 'SocketCoreThread', 'S:C:T', ([node]) => `${node!.cpus}:1:1`],
   ['', 'StateComplete', 'STATECOMPLETE', ([node]) => node!.state],
-  ['', 'GresUsed', 'GRES_USED', ([node]) => (node!.gpus > 0 ? `gpu:${node!.takenGpus}` : '(null)')],
-  ...constantFields<
-    NodeInfo[]
-  >(`b|features_act|ACTIVE_FEATURES|(null) d|Disk|TMP_DISK|0 g|Groups|GROUPS|all h|OverSubscribe|OVERSUBSCRIBE|NO
-    p|PriorityTier|PRIO_TIER|1 r|Root|ROOT|no s|Size|JOB_SIZE|1-infinite u|User|USER|Unknown U|UserLong|USER|Unknown v|Version|VERSION|${SLURM_VERSION}
+  ['', 'GresUsed', 'GRES_USED', ([node]) => node!.usedGres],
+  ...constantFields<Member[]>(`d|Disk|TMP_DISK|0 g|Groups|GROUPS|all h|OverSubscribe|OVERSUBSCRIBE|NO
+    r|Root|ROOT|no s|Size|JOB_SIZE|1-infinite u|User|USER|Unknown U|UserLong|USER|Unknown v|Version|VERSION|${SLURM_VERSION}
     w|Weight|WEIGHT|1 B|MaxCPUsPerNode|MAX_CPUS_PER_NODE|UNLIMITED H|TimeStamp|TIMESTAMP|Unknown I|PriorityJobFactor|PRIO_JOB_FACTOR|1
     M|PreemptMode|PREEMPT_MODE|OFF O|CPUsLoad|CPU_LOAD|N/A S|AllocNodes|ALLOCNODES|all V|Cluster|CLUSTER|N/A Y|Cores|CORES|1 Z|Threads|THREADS|1
     |Comment|COMMENT|(null) |Extra|EXTRA|(null) |Port|PORT|6818`),
@@ -143,7 +198,19 @@ export const sinfo: SlurmCommand = (deps, invocation) => {
     parsed(options, 'nodes', (text) => nodesNamed(deps, parseHosts(text))),
     options.get('states')?.toLowerCase().split(','),
   ];
-  const nodes = nodeInfos(deps).filter(
+  const wanted = options
+    .get('partition')
+    ?.split(',')
+    .map((name) => partitionNamed(policyOf(deps), name)?.name);
+  const partitions = shownPartitionsOf(deps).filter(({ name }) => wanted?.includes(name) ?? true);
+  const infos = nodeInfos(deps);
+  const members = partitions.flatMap((partition): Member[] => {
+    const own = infos.filter((node) => isInPartition(partition, node));
+    return (own.length > 0 || options.has('Node') ? own : [NO_NODE]).map((node) => ({ ...node, partition }));
+  });
+  if (options.has('Node')) members.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const width = Math.max(9, ...partitions.map(({ name, isDefault }) => name.length + Number(isDefault)));
+  const nodes = members.filter(
     ({ name, state }) =>
       (names?.includes(name) ?? true) &&
       (!options.has('list-reasons') || state in REASONS) &&
@@ -152,8 +219,8 @@ export const sinfo: SlurmCommand = (deps, invocation) => {
       (states?.some((each) => [state, SHORT_STATES[state]].includes(each)) ?? true),
   );
   const sizes = options.has('long') ? ' %.4c %.7m %.8G' : '';
-  const byNode = `%${Math.max(8, ...nodes.map(({ name }) => name.length))}N %.6D %.9P %6t${sizes}`;
-  const byState = `%9P %.5a %.10l ${options.has('summarize') ? '%.16F' : `%.6D %.6t${sizes}`} %N`;
+  const byNode = `%${Math.max(8, ...nodes.map(({ name }) => name.length))}N %.6D %.${width}P %6t${sizes}`;
+  const byState = `%${width}P %.5a %.10l ${options.has('summarize') ? '%.16F' : `%.6D %.6t${sizes}`} %N`;
   const byReason = options.has('long') ? '%20E %12U %19H %6t %N' : '%20E %9u %19H %N';
   const fields = [...SUMMARIES, ...PROPERTIES];
   const columns = columnsOf(
@@ -161,10 +228,11 @@ export const sinfo: SlurmCommand = (deps, invocation) => {
     options,
     options.has('list-reasons') ? byReason : options.has('Node') ? byNode : byState,
   );
-  const keyOf = (node: NodeInfo): string =>
-    options.has('Node')
-      ? node.name
-      : columns.map(({ field }) => PROPERTIES.includes(field) && field[3]([node])).join();
+  const keyOf = (node: Member): string =>
+    [
+      options.has('Node') && node.name,
+      ...columns.map(({ field }) => PROPERTIES.includes(field) && field[3]([node])),
+    ].join();
   return {
     lines: linesOf(
       columns,

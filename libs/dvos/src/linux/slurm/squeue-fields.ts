@@ -5,10 +5,20 @@ import { formatHosts } from '../jobs/commands/ranges.js';
 import { formatShortDuration } from '../jobs/commands/times.js';
 import { elapsedMsOf, hostOf, leftMsOf, qosOf, shownStateOf, sizeOf } from '../jobs/records/job-record.js';
 import { nodesOf } from '../jobs/records/job-row.js';
-import { filesOf, PARTITION, TASK_USER } from '../jobs/running/job-environment.js';
+import { filesOf, TASK_USER } from '../jobs/running/job-environment.js';
 import { formatDependency } from '../jobs/scheduling/dependencies.js';
+import { formatGpus } from '../jobs/scheduling/gpu-types.js';
 import { constantFields, Field, formatMiB } from './columns.js';
-import { Listed, licensesOf, priorityOf, reasonOf, STATE_CODES, startOf, uidOf } from './job-selection.js';
+import {
+  Listed,
+  licensesOf,
+  partitionTextOf,
+  priorityOf,
+  reasonOf,
+  STATE_CODES,
+  startOf,
+  uidOf,
+} from './job-selection.js';
 import { showInstant } from './time-format.js';
 
 export const nameOf = ({ jobs, job, indexes }: Listed): string => jobs.table.nameOf(job, indexes);
@@ -25,6 +35,9 @@ export function endOf(listed: Listed): number | undefined {
   return Number.isFinite(at) ? at : undefined;
 }
 
+export const gresTextOf = (count: number | undefined, type = ''): string =>
+  count ? `gres:${formatGpus({ [type]: count })}` : 'N/A';
+
 export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['i', 'JobArrayID', 'JOBID', nameOf],
   ['A', 'JobID', 'JOBID', ({ job }) => job.id],
@@ -32,7 +45,7 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['K', 'ArrayTaskID', 'ARRAY_TASK_ID', (listed) => indexesOf(listed) ?? 'N/A'],
   ['j', 'Name', 'NAME', ({ job }) => job.name],
   ['u', 'UserName', 'USER', userOf],
-  ['P', 'Partition', 'PARTITION', ({ submission }) => submission.partition ?? PARTITION],
+  ['P', 'Partition', 'PARTITION', partitionTextOf],
   ['a', 'Account', 'ACCOUNT', ({ submission }) => submission.account ?? '(null)'],
   ['q', 'QOS', 'QOS', ({ submission }) => qosOf(submission)],
   ['t', 'StateCompact', 'ST', ({ job }) => STATE_CODES[shownStateOf(job)]],
@@ -66,7 +79,7 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
     'b',
     'tres-per-node',
     'TRES_PER_NODE',
-    ({ submission: { request } }) => (request.gpus ? `gres:gpu:${request.gpus}` : 'N/A'),
+    ({ submission: { request } }) => gresTextOf(request.gpus, request.gpuType),
   ],
   ['E', 'Dependency', 'DEPENDENCY', ({ job }) => formatDependency(job.dependency)],
   ['k', 'Comment', 'COMMENT', ({ job }) => job.comment ?? '(null)'],
@@ -129,9 +142,11 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
     '',
     'tres-per-task',
     'TRES_PER_TASK',
-    ({ submission: { request } }) => (request.gpusPerRank ? `gres:gpu:${request.gpusPerRank}` : 'N/A'),
+    ({ submission: { request } }) => gresTextOf(request.gpusPerRank, request.gpuType),
   ],
-  ...constantFields<Listed>(`f|Feature|FEATURES|(null) g|GroupName|GROUP|${TASK_USER} G|GroupID|GROUP|${TASK_UID} s|SelectJobInfo||
+  ['f', 'Feature', 'FEATURES', ({ submission }) => submission.request.constraint ?? '(null)'],
+  ['', 'Prefer', 'PREFER', ({ submission }) => submission.request.preference ?? '(null)'],
+  ...constantFields<Listed>(`g|GroupName|GROUP|${TASK_USER} G|GroupID|GROUP|${TASK_UID} s|SelectJobInfo||
     v|Reservation|RESERVATION|(null) w|WCKey|WCKEY|(null) z|SCT|S:C:T|*:*:* H|Sockets|SOCKETS_PER_NODE|* I|Cores|CORES_PER_SOCKET|*
     J|Threads|THREADS_PER_CORE|* O|Contiguous|CONTIGUOUS|0 X|CoreSpec|CORE_SPEC|N/A |AllocNodes|ALLOC_NODES|(null) |AllocSID|ALLOC_SID|0
     |AssocID|ASSOC_ID|0 |BoardsPerNode|BOARDS_PER_NODE|0 |BurstBuffer|BURST_BUFFER|(null) |BurstBufferState|BURST_BUFFER_STATE|(null)
@@ -139,7 +154,7 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
     |DerivedEC|DERIVED_EC|0 |HetJobID|HET_JOB_ID|N/A |HetJobIDSet|HET_JOB_ID_SET|N/A |HetJobOffset|HET_JOB_OFFSET|N/A
     |LastSchedEval|LAST_SCHED_EVAL|N/A |MCSLabel|MCSLABEL|(null) |MinTime|TIME_MIN|0:00 |NTPerBoard|NTASKS_PER_BOARD|0
     |NTPerCore|NTASKS_PER_CORE|N/A |NTPerSocket|NTASKS_PER_SOCKET|N/A |Network|NETWORK|(null) |Origin|ORIGIN|NA |OriginRaw|ORIGIN_RAW|NA
-    |PreemptTime|PREEMPT_TIME|N/A |Prefer|PREFER|(null) |Profile|PROFILE|NotSet |Reboot|REBOOT|0 |ReqSwitch|REQ_SWITCH|0
+    |PreemptTime|PREEMPT_TIME|N/A |Profile|PROFILE|NotSet |Reboot|REBOOT|0 |ReqSwitch|REQ_SWITCH|0
     |ResizeTime|RESIZE_TIME|N/A |SPerBoard|SOCKETS_PER_BOARD|0 |SiblingsActive|ACTIVE_SIBLINGS|NA |SiblingsActiveRaw|ACTIVE_SIBLINGS_RAW|NA
     |SiblingsViable|VIABLE_SIBLINGS|NA |SiblingsViableRaw|VIALBLE_SIBLINGS_RAW|NA |cpus-per-tres|CPUS_PER_TRES|N/A |mem-per-tres|MEM_PER_TRES|N/A
     |tres-bind|TRES_BIND|N/A |tres-freq|TRES_FREQ|N/A |tres-per-job|TRES_PER_JOB|N/A |tres-per-socket|TRES_PER_SOCKET|N/A`),

@@ -35,7 +35,7 @@ import { readPrograms } from './multi-prog.js';
 import { OptionReader, type Options, parsed } from './options.js';
 import { askAboutStep } from './step-follow.js';
 import { launchStep } from './step-launch.js';
-import { stepRequestOf } from './step-request.js';
+import { requireHardwareOfStep, stepRequestOf } from './step-request.js';
 
 const SRUN = new OptionReader(
   'srun [OPTION...] COMMAND [ARGUMENT...]',
@@ -83,6 +83,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
       ? await allocate(deps, options, invocation, basename(command[0]!))
       : ownJob(deps, id, invocation);
   try {
+    if (id !== undefined) requireHardwareOfStep(deps, job, options);
     const inJob = { ...invocation, env: { ...invocation.env, ...env } };
     const step = await stepOf(
       deps,
@@ -168,8 +169,8 @@ async function allocate(
 ): Promise<{ job: Job; env: Record<string, string> }> {
   const { jobs } = deps;
   const { token, signal } = invocation;
-  const request = newJobOf(deps, options, invocation, name);
-  Object.assign(request.submission, { kind: 'interactive', callerPid: invocation.pid });
+  const request = newJobOf(deps, options, invocation, name, 'interactive');
+  request.submission.callerPid = invocation.pid;
   const say = (key: string, text: string): void => invocation.say(key, options.has('quiet') ? '' : text);
   say('notices', noticeLines(invocation.name, request.submission));
   const job = await deps.whileUnderWay(() => jobs.submit(request));

@@ -1,8 +1,10 @@
 import { parseHosts } from '../jobs/commands/ranges.js';
-import { JobError } from '../jobs/job-error.js';
+import { JobError, unknownReservation } from '../jobs/job-error.js';
 import { hostOf, type Job } from '../jobs/records/job-record.js';
 import type { StepRequest } from '../jobs/running/steps.js';
-import type { Invocation } from './invocation.js';
+import { gpuTypeOf } from '../jobs/scheduling/gpu-types.js';
+import { nodesMeeting } from '../jobs/scheduling/node-rules.js';
+import type { Invocation, SlurmDeps } from './invocation.js';
 import { applyTresPerTask, gpusOf, parseMiB, parseNodeCount } from './job-request.js';
 import { type Options, parseCount, parsed, parsePositive } from './options.js';
 
@@ -44,7 +46,7 @@ export function stepRequestOf(
   const fits =
     candidates.reduce((sum, position) => sum + Math.floor(parts[position]!.cpus / cpusOfJob), 0) >= ranks;
   const usedParts = Math.min(ranks, maxParts);
-  const { gpus: evenly, gpusPerRank } = gpusOf(options, { minParts: usedParts }, []);
+  const { gpus: evenly, gpusPerRank } = gpusOf(options, { minParts: usedParts });
   // A total cannot be split evenly over nodes that differ, so the step shares what they have.
   const isUneven = options.has('gpus') && usedParts > 1 && parts.some((part) => part.gpus !== parts[0]!.gpus);
   const gpus = isUneven ? undefined : evenly;
@@ -64,6 +66,24 @@ export function stepRequestOf(
     maxRanksPerPart: perPart ?? ranks,
     layout: hosts && layoutOf(job, hosts, ranks),
   };
+}
+
+/** A step does not choose among its job's nodes and GPUs by their kind, so all must be what it asks for. @throws JobError */
+export function requireHardwareOfStep(deps: SlurmDeps, { id, run }: Job, options: Options): void {
+  if (options.get('reservation')) throw unknownReservation();
+  applyTresPerTask(options);
+  const { parts } = run!;
+  const constraint = options.get('constraint');
+  const suited = constraint ? nodesMeeting(deps, constraint) : undefined;
+  const { gpuType } = gpusOf(options, { minParts: 1 });
+  const hasOtherGpus = ({ pid, node }: (typeof parts)[number]): boolean =>
+    (deps.table.find(pid)?.record.reservation?.gpus ?? []).some(
+      (key) => gpuTypeOf(deps.spec().linux, node, key) !== gpuType,
+    );
+  if ((suited && parts.some(({ node }) => !suited.includes(node))) || (gpuType && parts.some(hasOtherGpus)))
+    throw new JobError(`Unable to create step for job ${id}: Requested node configuration is not available`, {
+      hint: "All of the job's nodes and GPUs must have the step's features and GPU type. Ask for them in the job.",
+    });
 }
 
 function layoutOf({ id, run }: Job, hosts: readonly string[], ranks: number): number[] {

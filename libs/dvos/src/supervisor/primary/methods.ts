@@ -15,6 +15,8 @@ function fitted(rows: ProcessRow[], maxCharacters = 512): ProcessRow[] {
     command: row.command.slice(0, maxCharacters),
     pinned: row.pinned?.slice(0, maxCharacters),
     pinnedText: undefined,
+    // The primary still refuses a move that the rule forbids.
+    nodeRule: JSON.stringify(row.nodeRule ?? '').length > maxCharacters ? undefined : row.nodeRule,
   }));
   return fitted(shortened, maxCharacters / 2);
 }

@@ -2,7 +2,7 @@
 import { MAX_PROJECT_NAME_LENGTH, msg, type Project, type ProjectCharge } from '@drvs/contracts';
 import type { JobDeps } from '../job-deps.js';
 import { type Job, type Submission, sizeOf } from '../records/job-record.js';
-import type { Obstacle } from '../scheduling/prospects.js';
+import type { Obstacle } from '../scheduling/obstacle.js';
 import { type Account, type Amounts, addTo } from './job-usage.js';
 import { isMember, projectOf, projectsOf, type SpecDeps } from './projects.js';
 

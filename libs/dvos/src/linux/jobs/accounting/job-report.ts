@@ -1,8 +1,10 @@
 import type { JobReport, JobRequest, JobSuggestion, JobWait } from '@drvs/contracts';
-import type { QueueState } from '@drvs/policy';
+import { countWaiting, type QueueState, type WaitingJob } from '@drvs/policy';
 import type { JobDeps } from '../job-deps.js';
-import { elapsedMsOf, hasEnded, type Job, sizeOf } from '../records/job-record.js';
+import { elapsedMsOf, hasEnded, type Job, qosOf, sizeOf } from '../records/job-record.js';
 import { type CapacityDeps, jobSlices, misfitOf, reservedCpusOf } from '../scheduling/capacity.js';
+import { NodeRules } from '../scheduling/node-rules.js';
+import { partitionsOfJob, policyOf, qosNamed } from '../scheduling/partitions.js';
 import type { Scheduling } from '../scheduling/scheduling.js';
 import { samplesOf } from './job-profile.js';
 import { NO_SUGGESTION, suggestRequest } from './suggest-request.js';
@@ -43,20 +45,25 @@ function waitOf({ nodes, running, waiting, usage }: QueueState, job: Job): JobWa
   const position = waiting.findIndex(({ id }) => id === job.id);
   const own = waiting[position];
   const usageOf = ({ user }: { user: string }): number => usage.get(user) ?? 0;
+  const rankOf = ({ priority = 0 }: WaitingJob): number => priority;
+  const isUsable = ({ node }: { node: string }): boolean =>
+    own === undefined ||
+    waiting.some(({ id, request }) => id === job.id && !request.excludedNodes?.includes(node));
   const ahead = waiting.filter(
     (other, at) =>
       own &&
       !own.isDisplaced &&
+      other.id !== own.id &&
       (other.isDisplaced ||
-        (usageOf(other) === usageOf(own) ? at < position : usageOf(other) < usageOf(own))),
+        (rankOf(own) - rankOf(other) || usageOf(other) - usageOf(own) || at - position) < 0),
   );
   const held = Map.groupBy(
     running.flatMap(({ parts }) => parts),
     ({ node }) => node,
   );
   return {
-    jobsAhead: ahead.reduce((sum, { count }) => sum + count, 0),
-    free: nodes.map((offer) => {
+    jobsAhead: countWaiting(ahead),
+    free: nodes.filter(isUsable).map((offer) => {
       const left = (name: 'cpus' | 'memoryMiB' | 'gpus'): number =>
         Math.max(
           0,
@@ -92,12 +99,15 @@ function suggestionFor(deps: ReportDeps, job: Job, cpuShare: number): JobSuggest
       peakMemoryMiB: Math.max(member.run?.peakBytes ?? 0, member.run?.kernelPeakBytes ?? 0) / MIB,
     };
   });
+  const policy = policyOf(deps);
+  const [request = submission.request] = new NodeRules(deps).requestsOf(job, submission);
+  const terms = [policy, ...partitionsOfJob(policy, job, submission), qosNamed(policy, qosOf(submission))];
   return suggestRequest(
     runs,
     { ...size, ranks: submission.request.ranks, limitSeconds: job.limitSeconds },
     {
-      memoryMiB: (wantedMiB) => fittingMemoryMiB(deps, submission.request, wantedMiB),
-      limitSeconds: (deps.spec().linux?.queue?.maxMinutes ?? Number.POSITIVE_INFINITY) * 60,
+      memoryMiB: (wantedMiB) => fittingMemoryMiB(deps, request, wantedMiB),
+      limitSeconds: Math.min(...terms.map((each) => each?.maxMinutes ?? Number.POSITIVE_INFINITY)) * 60,
     },
   );
 }

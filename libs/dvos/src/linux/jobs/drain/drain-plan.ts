@@ -85,9 +85,14 @@ function planWith(
         targets?.find((name) => !rooms.some((room) => room.node === name)),
       )
     : planEmptying({ groups, rooms, savable });
-  const noRoom =
-    targets?.length === 0 ? 'no other node has a compatible CPU' : 'no other slice has room for it';
   const reasonOf = (group: TaskGroup): Localizable => {
+    const isRestricted = rooms.some((room) => group.excludedNodes?.includes(room.node));
+    const noRoom =
+      targets?.length === 0
+        ? 'no other node has a compatible CPU'
+        : isRestricted
+          ? msg`no other slice that its job may use has room for it`
+          : 'no other slice has room for it';
     const cause = unsavable.get(group.job ?? 0);
     return (
       moveObstacleOf(deps, group, checks) ??

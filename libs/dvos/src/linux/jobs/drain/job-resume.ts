@@ -10,6 +10,7 @@ import { setDetail, storedDetailOf } from '../records/job-detail.js';
 import { holdForOwner, type Job } from '../records/job-record.js';
 import { measure, withContainers } from '../running/job-tasks.js';
 import { misfitOf } from '../scheduling/capacity.js';
+import { NodeRules } from '../scheduling/node-rules.js';
 import type { StartFailures } from '../scheduling/start-failures.js';
 import { commitSave, holdIfLost } from './job-save.js';
 
@@ -98,12 +99,14 @@ function waitOrHold(
   failures: StartFailures,
 ): void {
   const { parts, save } = job.run!;
-  const { request, isPreemptible } = deps.jobs.table.submissionOf(job);
+  const submission = deps.jobs.table.submissionOf(job);
+  const { isPreemptible } = submission;
+  const request = new NodeRules(deps).requestsOf(job, submission)[0]!;
   const nodes = refusing === undefined ? parts.map(({ node }) => node) : [refusing];
   const tried = [...nodes, ...failures.of(job).map(({ node }) => node)];
   const excludedNodes = [...(request.excludedNodes ?? []), ...tried];
   const mayFitElsewhere =
-    save!.nodes.some((node) => !tried.includes(node)) ||
+    save!.nodes.some((node) => !excludedNodes.includes(node)) ||
     !misfitOf(deps, deps.jobs.scratch, { ...request, excludedNodes });
   const waits =
     code === 'InsufficientResources' || (isPreemptible && code !== 'StorageDamaged')

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type Localizable } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { type NodeAmounts, placeJob, scheduleJobs } from '@drvs/policy';
+import { type NodeOffer, placeJob, scheduleJobs } from '@drvs/policy';
 import type { Params, Result } from '../../../driver/methods.js';
 import type { JobSaves } from '../drain/job-save.js';
 import type { JobDeps } from '../job-deps.js';
@@ -12,6 +12,7 @@ import { RECALL } from '../records/save-reason.js';
 import { allTasksOf, heldPartsOf } from '../running/job-tasks.js';
 import type { Runs } from '../running/runs.js';
 import type { CapacityDeps } from '../scheduling/capacity.js';
+import { NodeRules } from '../scheduling/node-rules.js';
 import type { Scheduling } from '../scheduling/scheduling.js';
 import { freeRooms } from '../scheduling/task-groups.js';
 import { borrowedRooms } from './loans.js';
@@ -124,10 +125,8 @@ export class Borrowing {
     if (job.state !== 'RUNNING') return;
     const savedParts = heldPartsOf(deps, job).filter(({ node }) => nodes.includes(node));
     const rooms = freeRooms(deps, deps.scheduling.running()).filter(({ node }) => !nodes.includes(node));
-    const targets = placeJob(
-      { ...deps.jobs.table.submissionOf(job).request, nodes: undefined, savedParts },
-      rooms,
-    );
+    const [request] = new NodeRules(deps).requestsOf(job, deps.jobs.table.submissionOf(job));
+    const targets = placeJob({ ...request!, nodes: undefined, savedParts }, rooms);
     if (targets === null) throw saveError;
     await Promise.all(
       savedParts.map(({ pid }, position) => deps.migrate(pid, targets[position]!.node, randomUUID())),
@@ -140,9 +139,9 @@ export class Borrowing {
     const { table } = deps.jobs;
     const { waiting, usage, running } = deps.scheduling.state();
     const bound = borrowedRooms(deps);
-    const nodes = freeRooms(deps, running).flatMap(({ node, scratchMiB }): NodeAmounts | [] => {
+    const nodes = freeRooms(deps, running).flatMap(({ node, scratchMiB, cpuGroup }): NodeOffer | [] => {
       const offer = offers.find((each) => each.node === node);
-      return offer ? { ...offer, gpus: 0, scratchMiB } : [];
+      return offer ? { ...offer, gpus: 0, scratchMiB, cpuGroup } : [];
     });
     const candidates = waiting.filter(
       ({ id }) =>

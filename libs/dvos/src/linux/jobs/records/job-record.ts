@@ -4,7 +4,9 @@ import {
   JobState,
   type Localizable,
   LocalizableView,
+  MAIN_PARTITION,
   msg,
+  NORMAL_QOS,
   PREEMPTIBLE_QOS,
   reviveMessages,
   TaskAccount,
@@ -32,8 +34,12 @@ export const Submission = z.object({
   request: JobRequest,
   cwd: z.string(),
   command: z.string().optional(),
-  /** Only shown. */
+  /** The name that it gave in a queue without partitions. Only filters such as `squeue -p` read it. */
   partition: z.string().optional(),
+  /** Those in which it may start. Absent if the queue had none when it was submitted. */
+  partitions: z.array(z.string()).optional(),
+  /** In lower case. Absent for `normal`. */
+  qos: z.string().optional(),
   account: z.string().optional(),
   /** `account` was one of the DRVM's projects at the submission, and its budget applies. */
   hasProject: z.boolean().optional(),
@@ -136,6 +142,8 @@ export const SSH_STEP = 'ssh';
 const Run = z.object({
   /** Its step servers ask for this. */
   key: z.string(),
+  /** Absent if its submission names none. */
+  partition: z.string().optional(),
   startedAt: z.number(),
   /** The first runs the script. `node` is where each was last seen. */
   parts: z.array(
@@ -241,7 +249,13 @@ export const isSaved = ({ state, run }: Job): boolean => state === 'PENDING' && 
 export const requeuedAtRecall = (why: Localizable): Localizable =>
   msg`requeued at the recall of its borrowed memory: ${why}`;
 export const isRecalled = (job: Job): boolean => isSaved(job) && job.run!.save?.cause === 'recall';
-export const qosOf = ({ isPreemptible }: Submission): string => (isPreemptible ? PREEMPTIBLE_QOS : 'normal');
+export const qosOf = ({ qos, isPreemptible }: Pick<Submission, 'qos' | 'isPreemptible'>): string =>
+  qos ?? (isPreemptible ? PREEMPTIBLE_QOS : NORMAL_QOS);
+/** The one in which it has started, or else those that it waits for. */
+export const partitionNamesOf = (
+  { run }: Pick<Job, 'run'>,
+  { partitions }: Pick<Submission, 'partitions'>,
+): string[] => (run ? [run.partition ?? MAIN_PARTITION] : (partitions ?? [MAIN_PARTITION]));
 /** A drain has saved it, and it does not run again yet. */
 export const isDisplaced = ({ run }: Job): boolean =>
   run?.save?.cause === 'drain' && run.save.checkpoints !== undefined && !run.stop;

@@ -4,7 +4,16 @@ import { signalByNumber } from '../../../processes/signals.js';
 import type { JobDeps } from '../job-deps.js';
 import { earlierRunSuffix, filesOf } from '../running/job-environment.js';
 import type { Scheduling } from '../scheduling/scheduling.js';
-import { countOf, elapsedMsOf, type Job, noticesOf, shownStateOf, sizeOf } from './job-record.js';
+import {
+  countOf,
+  elapsedMsOf,
+  type Job,
+  noticesOf,
+  partitionNamesOf,
+  qosOf,
+  shownStateOf,
+  sizeOf,
+} from './job-record.js';
 import type { Selection } from './job-table.js';
 
 const instant = (at: number | undefined): string | null =>
@@ -34,6 +43,10 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
     name: job.name,
     user: submission.user,
     comment: job.comment ?? null,
+    partition: partitionNamesOf(job, submission).join(','),
+    qos: qosOf(submission),
+    constraint: submission.request.constraint,
+    gpuType: submission.request.gpuType,
     state: shownStateOf(job),
     reason: scheduling.reasonOf(job),
     ...(detail === undefined ? { detail: null } : textFields('detail', detail)),

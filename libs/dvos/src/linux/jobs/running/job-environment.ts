@@ -4,9 +4,8 @@ import { resolve } from 'node:path/posix';
 import { TASK_UID, taskAddress } from '@drvs/contracts';
 import { formatCounts, formatHosts } from '../commands/ranges.js';
 import type { JobDeps } from '../job-deps.js';
-import { hostOf, type Job, qosOf, type Submission } from '../records/job-record.js';
+import { hostOf, type Job, partitionNamesOf, qosOf, type Submission } from '../records/job-record.js';
 
-export const PARTITION = 'main';
 /** The shared account. */
 export const TASK_USER = 'user';
 /** Slurm expects a job without a limit to end after a year. */
@@ -38,7 +37,7 @@ export function jobEnvironment(
   stated?: Readonly<Record<string, string>>,
 ): Record<string, string> {
   const submission = jobs.table.submissionOf(job);
-  const { array, request, partition = PARTITION, account, owner } = submission;
+  const { array, request, account, owner } = submission;
   const { parts, key, startedAt } = job.run!;
   const startSeconds = Math.floor(startedAt / 1_000);
   const hosts = formatHosts(parts.map(hostOf));
@@ -50,7 +49,7 @@ export function jobEnvironment(
     SLURM_JOB_UID: owner?.uid ?? TASK_UID,
     SLURM_JOB_GID: owner?.gid ?? TASK_UID,
     SLURM_JOB_QOS: qosOf(submission),
-    SLURM_JOB_PARTITION: partition,
+    SLURM_JOB_PARTITION: partitionNamesOf(job, submission)[0],
     SLURM_JOB_ACCOUNT: account,
     SLURM_JOB_START_TIME: startSeconds,
     SLURM_JOB_END_TIME: startSeconds + (job.limitSeconds ?? UNLIMITED_SECONDS),

@@ -13,6 +13,8 @@ import { setDetail } from '../records/job-detail.js';
 import type { Payload } from '../records/job-payloads.js';
 import { holdForOwner, hostOf, type Job } from '../records/job-record.js';
 import { type CapacityDeps, jobSlices, misfitOf } from '../scheduling/capacity.js';
+import { gpuTypeOf } from '../scheduling/gpu-types.js';
+import { NodeRules } from '../scheduling/node-rules.js';
 import type { StartFailures } from '../scheduling/start-failures.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { endJob } from './job-end.js';
@@ -64,13 +66,14 @@ const allNodesOf = ({ peers }: StartDeps): string[] => peers.all().map(({ nodeNa
 export function startJob(
   deps: StartDeps,
   job: Job,
-  parts: readonly JobPart[],
+  { parts, partition }: { parts: readonly JobPart[]; partition?: string },
   failures: StartFailures,
 ): void {
   const tasks = parts.map((part) => taskFor(deps, job, part));
   const placed = parts.map((part, position) => ({ ...part, pid: tasks[position]!.pid }));
   job.run = {
     key: randomUUID(),
+    partition,
     startedAt: Date.now(),
     pausedMs: 0,
     steps: [],
@@ -97,16 +100,25 @@ export function startJob(
   deps.jobs.whileBusy([job], starting).catch(logFailure(`starting job ${job.id}`));
 }
 
-function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus, scratchMiB }: JobPart): Task {
+/** The keys of free GPUs, of the types that the scheduler has chosen. */
+function gpuKeysFor(deps: StartDeps, { node, gpus, gpuTypes = {} }: JobPart): string[] {
+  if (gpus === 0) return [];
+  const { freeGpus } = jobSlices(deps).find(({ size }) => size.node === node)!;
+  return Object.entries(gpuTypes).flatMap(([type, count]) =>
+    freeGpus.filter((key) => gpuTypeOf(deps.spec().linux, node, key) === type).slice(0, count),
+  );
+}
+
+function taskFor(deps: StartDeps, job: Job, part: JobPart): Task {
+  const { node, cpus, memoryMiB, scratchMiB } = part;
   const { table, jobs, peers } = deps;
   const index = peers.indexOf(node);
-  const free = gpus > 0 ? jobSlices(deps).find((slice) => slice.index === index)!.freeGpus : [];
   const preemptibleJob = jobs.table.submissionOf(job).isPreemptible ? job.id : undefined;
   const place = {
     index,
     node,
     job: job.id,
-    reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus), scratchMiB, preemptibleJob },
+    reservation: { cpus, memoryMiB, gpus: gpuKeysFor(deps, part), scratchMiB, preemptibleJob },
   };
   if (job.pid === undefined) {
     const { user, personId, owner } = jobs.table.submissionOf(job);
@@ -226,14 +238,20 @@ async function putBack(
   if (!isLasting) failures.note(job, refusal ? [refusal.node] : allNodesOf(deps), detail, isRefused);
   if (job.pid !== undefined && tasks[0]!.state === 'ended') return;
   const { table, scratch } = deps.jobs;
-  const { kind, request } = table.submissionOf(job);
+  const submission = table.submissionOf(job);
   Object.assign(job, { state: 'PENDING', run: undefined });
   setDetail(job, detail, 'not-started');
-  const excludedNodes = [...(request.excludedNodes ?? []), ...failures.of(job).map(({ node }) => node)];
-  const hasNoNodeLeft = isRefused && misfitOf(deps, scratch, { ...request, excludedNodes });
+  const tried = failures.of(job).map(({ node }) => node);
+  const hasNoNodeLeft =
+    isRefused &&
+    new NodeRules(deps)
+      .requestsOf(job, submission)
+      .every((request) =>
+        misfitOf(deps, scratch, { ...request, excludedNodes: [...(request.excludedNodes ?? []), ...tried] }),
+      );
   const givesUp = isLasting || (hasNoNodeLeft && failures.keepsFailing(job));
   // Somebody waits at a terminal, and would not see a hold.
-  if (kind === 'interactive' && (givesUp || (hasNoNodeLeft && code === 'NotAllowed')))
+  if (submission.kind === 'interactive' && (givesUp || (hasNoNodeLeft && code === 'NotAllowed')))
     return endJob(deps, job, 'FAILED');
   const alike = table.membersOf(job.submission).filter(({ state, run }) => state === 'PENDING' && !run);
   const held = givesUp ? alike : [];

@@ -7,11 +7,12 @@ import {
   personalShare,
   type SliceLoans,
 } from '@drvs/contracts';
-import { type NodeAmounts, placeJob } from '@drvs/policy';
+import { type NodeAmounts, type NodeOffer, placeJob } from '@drvs/policy';
 import { type Params } from '../../../driver/methods.js';
 import { slotsOf } from '../../../supervisor/init/settings.js';
 import type { Parts } from '../../../supervisor/primary/parts.js';
 import { JobError } from '../job-error.js';
+import { countGpuTypes, detectedGpusOf, formatGpus } from './gpu-types.js';
 import type { ScratchSpace } from './scratch-space.js';
 
 const MIB = 1_048_576;
@@ -30,7 +31,7 @@ export interface JobSlice {
   /** With all that it may borrow. */
   readonly ceiling: NodeAmounts;
   /** Its size less what tasks outside jobs and the primary use. */
-  readonly offered: NodeAmounts;
+  readonly offered: NodeOffer;
   /** To preemptible jobs of other DRVMs. `size` includes it, and `offered` does not. */
   readonly lent: SliceLoans['lent'];
   /** What tasks outside jobs may still use before they count. */
@@ -39,10 +40,12 @@ export interface JobSlice {
   readonly freeGpus: string[];
 }
 
-export type CapacityDeps = Parts<'table' | 'nodes' | 'peers'>;
+export type CapacityDeps = Parts<'table' | 'nodes' | 'peers' | 'spec'>;
 
 /** Those that respond and run a release with jobs. */
-export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
+export function jobSlices({ nodes, table, spec }: CapacityDeps): JobSlice[] {
+  const { linux } = spec();
+  const cpuGroups = new Map(linux?.nodes?.map(({ name, cpuGroup }) => [name, cpuGroup]));
   const tasks = Map.groupBy(
     table.alive().filter(({ state }) => state !== 'lost'),
     ({ index }) => index,
@@ -57,11 +60,13 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
       (own, loan) => own - loan.memoryMiB * MIB,
       limits.memoryLimitBytes,
     );
+    const gpuTypes = countGpuTypes(linux, node, terms.gpus);
     const amounts = (milli: number, bytes: number): NodeAmounts => ({
       node,
       cpus: slotsOf({ cpuMilli: Math.max(cpuMilli, milli) }),
       memoryMiB: Math.max(0, Math.floor(Math.max(memoryLimitBytes, bytes) / MIB) - KEPT_FROM_JOBS_MIB),
       gpus: terms.gpus.length,
+      gpuTypes,
     });
     // What an idle slice has lent comes back as soon as it is used.
     const size = amounts(terms.guaranteedCpuMilli, 0);
@@ -83,6 +88,7 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
       ceiling: amounts(terms.ceilingCpuMilli, terms.ceilingMemoryBytes),
       offered: {
         ...size,
+        cpuGroup: cpuGroups.get(node),
         cpus: size.cpus - lent.cpus - Math.min(maxTakenCpus, Math.floor(usedCpus + 1 - BUSY_CPU)),
         memoryMiB: size.memoryMiB - lent.memoryMiB - Math.max(0, usedMiB - KEPT_FROM_JOBS_MIB / 2),
       },
@@ -116,6 +122,7 @@ function grow(slices: Ceiling[], node: string, cpuMilli: number, memoryMiB: numb
   const at = slices.findIndex((slice) => slice.node === node);
   const before = slices[at] ?? { cpus: 0, memoryMiB: EMPTY_MIB, gpus: 0 };
   slices[at < 0 ? slices.length : at] = {
+    ...before,
     node,
     cpus: slotsOf({ cpuMilli: before.cpus * 1_000 + cpuMilli }),
     memoryMiB: before.memoryMiB + memoryMiB,
@@ -127,9 +134,12 @@ function grow(slices: Ceiling[], node: string, cpuMilli: number, memoryMiB: numb
 /** The slices as they will be once the drained nodes are restored. */
 function afterRestore({ spec }: Parts<'spec'>, now: readonly Ceiling[]): Ceiling[] {
   const slices = [...now];
-  for (const { node, nowOn, cpuMilli, memoryMiB, gpus } of spec().linux?.drained ?? []) {
+  const { linux } = spec();
+  for (const { node, nowOn, cpuMilli, memoryMiB, gpus } of linux?.drained ?? []) {
     grow(slices, nowOn, -cpuMilli, -memoryMiB);
     grow(slices, node, cpuMilli, memoryMiB, gpus);
+    const restored = slices.find((slice) => slice.node === node)!;
+    if (gpus > 0) restored.gpuTypes = countGpuTypes(linux, node, Object.keys(detectedGpusOf(linux, node)));
   }
   return slices.filter(({ memoryMiB }) => memoryMiB > 0);
 }
@@ -142,7 +152,7 @@ export function nodeNamesOf({ peers, spec }: Parts<'peers' | 'spec'>): string[] 
 
 /** A slice that does not respond may be large enough. @returns why a request can never start, and the remedy */
 export function misfitOf(
-  deps: CapacityDeps & Parts<'spec'>,
+  deps: CapacityDeps,
   scratch: ScratchSpace,
   request: JobRequest,
   slices = jobSlices(deps),
@@ -155,10 +165,13 @@ export function misfitOf(
     scratchMiB: scratch.maxMiB(slice.node, request),
   });
   if (layouts.some((layout) => placeJob(request, layout.map(withScratch)))) return undefined;
+  const allowed = ceilings.filter(({ node }) => !request.excludedNodes?.includes(node));
+  const gpusOf = ({ gpus, gpuTypes }: NodeAmounts): string =>
+    request.gpuType && gpus > 0 ? formatGpus(gpuTypes) : `${gpus} GPUs`;
   const offer = (describe: (slice: NodeAmounts) => string): string =>
-    [...Map.groupBy(ceilings.map(withScratch), describe)]
+    [...Map.groupBy(allowed.map(withScratch), describe)]
       .map(([size, same]) => `${same.length} ${same.length === 1 ? 'node' : 'nodes'} with ${size}`)
-      .join('; ');
+      .join('; ') || 'no node';
   const code = 'InsufficientResources';
   if (layouts.some((layout) => placeJob(request, layout)))
     return new JobError('Temporary disk specification can not be satisfied', {
@@ -167,18 +180,19 @@ export function misfitOf(
     });
   return new JobError('Requested node configuration is not available', {
     code,
-    hint: `This DRVM offers jobs ${offer(({ cpus, memoryMiB, gpus }) => `${cpus} CPUs, ${memoryMiB}M and ${gpus} GPUs`)}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
+    hint: `This DRVM offers ${allowed.length < ceilings.length ? 'this job' : 'jobs'} ${offer((slice) => `${slice.cpus} CPUs, ${slice.memoryMiB}M and ${gpusOf(slice)}`)}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
   });
 }
 
-export const largestSliceCpus = (deps: CapacityDeps): number =>
-  Math.max(1, ...jobSlices(deps).map(({ size }) => size.cpus));
+/** What an exclusive part of the request may get. */
+export const largestSliceCpus = (slices: readonly JobSlice[], { excludedNodes }: JobRequest): number =>
+  Math.max(1, ...slices.flatMap(({ size }) => (excludedNodes?.includes(size.node) ? [] : size.cpus)));
 
-/** @returns whether a request fits the slices now, and would not after the drain */
+/** @returns whether one of a job's requests fits the slices now, and none would after the drain */
 export function unfitAfterDrain(
   deps: CapacityDeps,
   { node, gains }: Params<'job.listUnfit'>,
-): (request: JobRequest) => boolean {
+): (requests: readonly JobRequest[]) => boolean {
   const before = jobSlices(deps).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
   const after = before.filter((slice) => slice.node !== node);
   for (const [name, own] of Map.groupBy(gains, (gain) => gain.node)) {
@@ -191,5 +205,7 @@ export function unfitAfterDrain(
     ...request,
     nodes: request.nodes?.filter((name) => name !== node),
   });
-  return (request) => placeJob(request, before) !== null && placeJob(withoutNode(request), after) === null;
+  return (requests) =>
+    requests.some((request) => placeJob(request, before)) &&
+    !requests.some((request) => placeJob(withoutNode(request), after));
 }

@@ -6,9 +6,9 @@ const demand = (user, cpus, licenses = {}) => ({ user, cpus, gpus: 0, licenses }
 test('an array gets as many jobs as its person’s CPUs allow', () => {
   const allowances = new Allowances({ maxCpus: 8 });
   allowances.hold(demand('ana', 2));
-  expect(allowances.take(demand('ana', 2), 100)).toEqual({ count: 3 });
+  expect(allowances.take(demand('ana', 2), 100).count).toBe(3);
   expect(allowances.take(demand('ana', 1), 1)).toEqual({ count: 0, reason: 'QOSMaxCpuPerUserLimit' });
-  expect(allowances.take(demand('beto', 8), 2)).toEqual({ count: 1 });
+  expect(allowances.take(demand('beto', 8), 2).count).toBe(1);
 });
 
 test('small jobs do not take the licenses for which a large one waits', () => {
@@ -16,7 +16,7 @@ test('small jobs do not take the licenses for which a large one waits', () => {
   allowances.hold(demand('ana', 1, { matlab: 1 }));
   expect(allowances.take(demand('beto', 1, { matlab: 3 }), 1).reason).toBe('Licenses');
   expect(allowances.take(demand('ana', 1, { matlab: 1 }), 1).reason).toBe('Licenses');
-  expect(allowances.take(demand('ana', 1), 1)).toEqual({ count: 1 });
+  expect(allowances.take(demand('ana', 1), 1).count).toBe(1);
 });
 
 test('a job beyond a lowered limit holds up no other', () => {

@@ -4,10 +4,13 @@ import { randomUUID } from 'node:crypto';
 import { capabilitiesOf, type JobCounts, type Localizable } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import {
+  countWaiting,
   expectedWaits,
   type NodeAmounts,
+  nodeSetOf,
   placeJob,
   type QueueState,
+  QuotaLedger,
   type RunningJob,
   type Schedule,
   scheduleJobs,
@@ -38,8 +41,12 @@ import { heldPartsOf } from '../running/job-tasks.js';
 import type { Runs } from '../running/runs.js';
 import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
-import { type Obstacle, Prospects } from './prospects.js';
-import { Allowances, Demand, demandOf } from './queue-limits.js';
+import { countGpuTypes } from './gpu-types.js';
+import { NodeRules } from './node-rules.js';
+import type { Obstacle } from './obstacle.js';
+import { partitionsOfJob, policyOf, rankOf } from './partitions.js';
+import { Prospects } from './prospects.js';
+import { Allowances, demandOf } from './queue-limits.js';
 import { StartFailures } from './start-failures.js';
 
 /** A task is moved for another job at most this often. */
@@ -58,6 +65,11 @@ const STUCK = [
   'AccountNotAllowed',
   'AssocGrpCPUMinutesLimit',
   'AssocGrpGRESMinutes',
+  'PartitionDown',
+  'PartitionConfig',
+  'PartitionTimeLimit',
+  'InvalidQOS',
+  'QOSNotAllowed',
 ];
 /** Enough for a reboot. After a longer maintenance, idle nodes cost more than the saved job's wait. */
 const KEEP_ROOM_MS = 3_600_000;
@@ -65,7 +77,7 @@ const KEEP_ROOM_MS = 3_600_000;
 const LOAN_NOTE_MS = 30_000;
 /** A saved job shows `JobSaved` in place of these reasons. */
 const WAITS_FOR_ROOM = ['None', 'Priority', 'Resources', 'ReqNodeNotAvail'];
-/** How often the first in line is checked for what would make its start fail. */
+/** How often a job with a reservation is checked for what would make its start fail. */
 const CHECK_START_EVERY_MS = 5_000;
 const STOPPED_DETAIL =
   'stopped because a disk limit is reached or the storage pool is full; it continues when there is room. Its time counts only while its owner is over their limit and other jobs wait';
@@ -140,15 +152,18 @@ export class Scheduling {
     const prospects = new Prospects(deps, this.#failures);
     const { state, borrowed } = this.#withoutBorrowers(this.#stateOf(active, prospects));
     this.#forecast = undefined;
-    const { starts, moves, movesFor, first, tooLarge } = scheduleJobs(state);
+    const { starts, moves, movesFor, reservations, tooLarge } = scheduleJobs(state);
+    const [first] = reservations;
     this.#commonReason = first ? 'Priority' : 'None';
     for (const job of tooLarge.map((id) => table.find(id)!))
       this.#obstacles.set(
         job.id,
-        prospects.of(job, table.submissionOf(job)).obstacle ?? { reason: 'Resources' },
+        prospects.of(job, table.submissionOf(job)).find(({ request }) => request)?.obstacle ?? {
+          reason: 'Resources',
+        },
       );
     deps.jobs.isContended = Boolean(first);
-    if (first) this.#noteFirst(table.find(first.id)!);
+    for (const { id } of reservations) this.#noteReserved(table.find(id)!);
     const oversized = active.filter(({ id }) => this.#obstacles.get(id)?.lacksResources);
     this.counts = {
       active: active.reduce(
@@ -156,27 +171,34 @@ export class Scheduling {
         0,
       ),
       waiting:
-        state.waiting.reduce((sum, { count }) => sum + count, 0) +
-        oversized.reduce((sum, job) => sum + countOf(job), 0) -
-        starts.length,
+        countWaiting(state.waiting) + oversized.reduce((sum, job) => sum + countOf(job), 0) - starts.length,
     };
-    for (const { id, parts } of [...starts, ...borrowed]) {
+    // The scheduler has not seen the starts on loans, which draw on the same quotas.
+    const ledger = new QuotaLedger();
+    for (const { id, parts, partition } of [...borrowed, ...starts].filter(({ quotas }) =>
+      ledger.take(quotas),
+    )) {
       const job = table.find(id)!;
       this.#loans.isUsable.delete(id);
       if (isSaved(job)) resumeJob(deps, job, parts, this.#failures);
       else if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
-        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, this.#failures);
+        startJob(
+          deps,
+          table.split({ job, indexes: job.indexes?.slice(-1) }),
+          { parts, partition },
+          this.#failures,
+        );
     }
     if (moves.length > 0) void deps.track(this.#move(moves, movesFor!));
   }
 
   /** With what they take of the DRVM's own room. */
-  running(): RunningJob[] {
+  running(rules = new NodeRules(this.deps)): RunningJob[] {
     const loans = borrowedRooms(this.deps);
     return this.table
       .active()
       .filter(isRunning)
-      .map((job) => this.#runningOf(job, loans.get(job.id) ?? []));
+      .map((job) => this.#runningOf(job, loans.get(job.id) ?? [], rules));
   }
 
   /**
@@ -187,7 +209,7 @@ export class Scheduling {
     const loans = borrowedRooms(this.deps);
     const { isUsable, until } = this.#loans;
     const hasLoan = ({ id }: WaitingJob): boolean => loans.has(id) || (isUsable.has(id) && !until.hasPassed);
-    const borrowed = all.waiting.filter(hasLoan).flatMap(({ id, request }) => {
+    const borrowed = all.waiting.filter(hasLoan).flatMap(({ id, request, partition, quotas }) => {
       const rooms = (loans.get(id) ?? []).filter(({ node }) => all.nodes.some((each) => each.node === node));
       const parts =
         isUsable.get(id) &&
@@ -195,12 +217,12 @@ export class Scheduling {
           request,
           rooms.map((room) => ({ ...room, parts: 0 })),
         );
-      return parts ? { id, parts } : [];
+      return parts ? { id, parts, partition, quotas } : [];
     });
     return { state: { ...all, waiting: all.waiting.filter((job) => !hasLoan(job)) }, borrowed };
   }
 
-  #noteFirst(job: Job): void {
+  #noteReserved(job: Job): void {
     this.#obstacles.set(job.id, { reason: 'Resources' });
     const { user } = this.table.submissionOf(job);
     if (Date.now() < (this.#checkStartAt.get(user) ?? 0)) return;
@@ -217,18 +239,26 @@ export class Scheduling {
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
     const dependencies = new Dependencies(this.table);
     const budgets = new Budgets(this.deps);
-    const policy = this.deps.spec().linux?.queue;
-    const allowances = new Allowances(policy ?? {});
-    const sliceCpus = largestSliceCpus(this.deps);
-    const demand = (job: Job): Demand => demandOf(job, this.table.submissionOf(job), sliceCpus);
-    for (const job of admitted) allowances.hold(demand(job));
+    const policy = policyOf(this.deps);
+    const allowances = new Allowances(policy);
+    const ranks = new Map<Job, number>();
+    for (const job of active) {
+      const submission = this.table.submissionOf(job);
+      const partitions = partitionsOfJob(policy, job, submission);
+      if (isRunning(job) || isDisplaced(job))
+        allowances.hold(demandOf(job, submission, 0, partitions[0]!.name));
+      ranks.set(
+        job,
+        Math.max(Number.MIN_SAFE_INTEGER, ...partitions.map((each) => rankOf(policy, each, submission))),
+      );
+    }
     const savedRank = active.filter(isSaved).length < MAX_SAVED_JOBS ? 1 : -1;
     const usage = new Map(
       this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
     );
     // Licenses are handed out in this order, so they too go by fair share.
     const usageOf = (job: Job): number =>
-      (policy?.licenses && usage.get(this.table.submissionOf(job).user)) ?? 0;
+      (policy.licenses && usage.get(this.table.submissionOf(job).user)) ?? 0;
     const waiting = active
       .filter(
         (job) =>
@@ -238,6 +268,7 @@ export class Scheduling {
       )
       .sort(
         (a, b) =>
+          ranks.get(b)! - ranks.get(a)! ||
           usageOf(a) - usageOf(b) ||
           (a.nice ?? 0) - (b.nice ?? 0) ||
           Number(isRecalled(b)) - Number(isRecalled(a)) ||
@@ -245,12 +276,8 @@ export class Scheduling {
           a.submission - b.submission ||
           (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
       )
-      .flatMap((job) =>
-        this.#waitingOf(job, prospects, started, (count) =>
-          policy ? allowances.take(demand(job), count) : { count },
-        ),
-      );
-    const running = this.running();
+      .flatMap((job) => this.#waitingOf(job, prospects, started, allowances));
+    const running = this.running(prospects.rules);
     return {
       nodes: prospects.nodes.filter(({ node }) => !this.claims.isClosed(node)),
       running: [
@@ -270,7 +297,8 @@ export class Scheduling {
   #keptRoomOf(job: Job, prospects: Prospects): RunningJob | [] {
     const leftMs = (job.run!.pausedAt ?? 0) + KEEP_ROOM_MS - Date.now();
     if (!isSaved(job) || job.isHeld || leftMs <= 0) return [];
-    const needsNode = prospects.of(job, this.table.submissionOf(job)).obstacle?.reason === 'ReqNodeNotAvail';
+    const needsNode =
+      prospects.of(job, this.table.submissionOf(job))[0]!.obstacle?.reason === 'ReqNodeNotAvail';
     const keptFor = needsNode ? undefined : job.id;
     return { id: 0, user: '', parts: heldPartsOf(this.deps, job), leftMs, keptFor };
   }
@@ -293,41 +321,67 @@ export class Scheduling {
     return isDisplaced(job) ? undefined : budgets.obstacleOf(job);
   }
 
-  /** @param started by array, its jobs that run or may start */
+  /** @param started by array, its jobs that run or may start. @returns an entry for each partition in which it may start */
   #waitingOf(
     job: Job,
     prospects: Prospects,
     started: Map<number, number>,
-    take: (count: number) => ReturnType<Allowances['take']>,
-  ): WaitingJob | [] {
+    allowances: Allowances,
+  ): WaitingJob[] {
     const submission = this.table.submissionOf(job);
     const { user, array } = submission;
-    const { request, doubtfulNodes, obstacle } = prospects.of(job, submission);
-    if (request === undefined) {
-      this.#obstacles.set(job.id, obstacle!);
-      return [];
-    }
-    const waiting = { id: job.id, user, limitMs: leftMsOf(job), request, doubtfulNodes };
-    if (isDisplaced(job)) return { ...waiting, count: 1, isDisplaced: true };
+    const policy = policyOf(this.deps);
     const others = started.get(job.submission) ?? 0;
     const isSingleton = job.dependency?.terms.some(({ kind }) => kind === 'singleton');
     const wanted = Math.min(
       isSingleton ? 1 : countOf(job),
       (array?.maxRunning || Number.POSITIVE_INFINITY) - others,
     );
-    const { count, reason = 'JobArrayTaskLimit' } = wanted > 0 ? take(wanted) : { count: 0 };
-    if (count === 0) {
-      this.#obstacles.set(job.id, { reason });
+    const all = prospects.of(job, submission);
+    const shared = all.length > 1 ? [{ key: `job ${job.id}`, need: 1, left: wanted }] : [];
+    const obstacles: Obstacle[] = [];
+    const entries = all.flatMap(({ request, doubtfulNodes, obstacle, partition }): WaitingJob | [] => {
+      if (request === undefined || partition === undefined) {
+        obstacles.push(obstacle!);
+        return [];
+      }
+      const entry = {
+        id: job.id,
+        user,
+        limitMs: leftMsOf(job),
+        request,
+        doubtfulNodes,
+        partition: submission.partitions && partition.name,
+        priority: rankOf(policy, partition, submission),
+      };
+      if (isDisplaced(job)) return { ...entry, count: 1, isDisplaced: true };
+      const sliceCpus = request.isExclusive ? largestSliceCpus(prospects.slices, request) : 0;
+      const demand = demandOf(job, submission, sliceCpus, partition.name);
+      const taken: ReturnType<Allowances['take']> =
+        wanted > 0 ? allowances.take(demand, wanted, nodeSetOf(request)) : { count: 0 };
+      if (taken.count > 0) return { ...entry, count: taken.count, quotas: [...taken.quotas!, ...shared] };
+      // A limit passes by itself, so it is the better reason.
+      obstacles.unshift({ reason: taken.reason ?? 'JobArrayTaskLimit' });
       return [];
-    }
-    if (array) started.set(job.submission, others + count);
-    return { ...waiting, count };
+    });
+    if (entries.length === 0) this.#obstacles.set(job.id, obstacles[0]!);
+    else if (array && !isDisplaced(job))
+      started.set(
+        job.submission,
+        others +
+          Math.min(
+            wanted,
+            entries.reduce((sum, { count }) => sum + count, 0),
+          ),
+      );
+    return entries;
   }
 
   /** A task that is moving holds room on both nodes. */
-  #runningOf(job: Job, loans: readonly NodeAmounts[]): RunningJob {
-    const { table, peers } = this.deps;
-    const { user, request } = this.table.submissionOf(job);
+  #runningOf(job: Job, loans: readonly NodeAmounts[], rules: NodeRules): RunningJob {
+    const { table, peers, spec } = this.deps;
+    const submission = this.table.submissionOf(job);
+    const request = rules.requestsOf(job, submission)[0]!;
     const parts = heldPartsOf(this.deps, job);
     // A job that a drain has taken off the nodes that it asked for may move again, as to make room for a saved one.
     const isOnAskedNode = parts.some(({ node }) => request.nodes?.includes(node));
@@ -336,10 +390,10 @@ export class Scheduling {
       !this.claims.isAnyHeld &&
       loans.length === 0 &&
       !request.isExclusive &&
-      !isOnAskedNode &&
-      !request.excludedNodes;
+      !isOnAskedNode;
     const own = parts.map((part) => ({
       ...part,
+      gpuTypes: countGpuTypes(spec().linux, part.node, table.find(part.pid)?.record.reservation?.gpus ?? []),
       pauseMs: mayMove && part.gpus === 0 ? this.#pauseMsOf(table.find(part.pid)) : undefined,
     }));
     const arriving = parts.flatMap((part) => {
@@ -350,7 +404,8 @@ export class Scheduling {
     });
     return {
       id: job.id,
-      user,
+      user: submission.user,
+      excludedNodes: request.excludedNodes,
       parts: [...lessLoans(own, loans), ...arriving],
       leftMs: isStopped(job)
         ? Number.POSITIVE_INFINITY

@@ -3,11 +3,14 @@ import { type NodeAmounts, occupy, type RunningJob, type TargetRoom, type TaskGr
 import type { Task } from '../../../supervisor/primary/task.js';
 import type { JobDeps } from '../job-deps.js';
 import { type CapacityDeps, jobSlices } from './capacity.js';
+import { NodeRules } from './node-rules.js';
 
 const MIB = 1_048_576;
 
 /** The tasks on a node, each with the containers that it has there. */
-export function groupsOn({ table, jobs }: JobDeps<'table'>, node: string): TaskGroup[] {
+export function groupsOn(deps: JobDeps<'table' | 'spec' | 'peers'>, node: string): TaskGroup[] {
+  const { table, jobs } = deps;
+  const rules = new NodeRules(deps);
   const rootOf = (task: Task): Task => {
     const caller = table.find(task.record.container?.caller ?? 0);
     return caller ? rootOf(caller) : task;
@@ -15,7 +18,8 @@ export function groupsOn({ table, jobs }: JobDeps<'table'>, node: string): TaskG
   const here = table.alive().filter(({ state, record }) => state !== 'lost' && record.node === node);
   return [...Map.groupBy(here, rootOf)].map(([root, tasks]) => {
     const job = jobs.table.find(root.record.job ?? 0);
-    const { isExclusive, excludedNodes } = job ? jobs.table.submissionOf(job).request : {};
+    const { isExclusive, excludedNodes } =
+      (job && rules.requestsOf(job, jobs.table.submissionOf(job))[0]) ?? {};
     const reservation = tasks.includes(root) ? root.record.reservation : undefined;
     const need: NodeAmounts = {
       node,

@@ -25,6 +25,7 @@ import { EnvironmentField } from '../../../software/environment-field';
 import { FoundDrvm } from '../found-drvm';
 import { AccountsSection } from './accounts-section';
 import { JobPolicySection } from './job-policy-section';
+import { PartitionSections } from './partition-sections';
 
 type Drvm = NonNullable<Gql.DrvmDetailQuery['drvm']>;
 
@@ -80,6 +81,7 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
       )}
       {kind?.slurmJobs && <AccountsSection drvm={drvm} />}
       {kind?.slurmJobs && <JobPolicySection drvm={drvm.id} />}
+      {kind?.slurmJobs && <PartitionSections drvm={drvm.id} />}
       <Section title={tNetwork('title')} aside={isSupra && network && edit('network', tNetwork('title'))}>
         {!network ? (
           <Awaited error={granted.error} onRetry={granted.refresh} height={60} />

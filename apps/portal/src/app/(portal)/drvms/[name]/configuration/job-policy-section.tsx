@@ -26,7 +26,10 @@ const LIMITS = [
   'outsideCpu',
   'outsideMemoryMiB',
   'recallSeconds',
+  'keptCpusPerGpu',
 ] as const;
+
+const MINIMUMS: Record<string, number> = { outsideCpu: 0.1, recallSeconds: 10, keptCpusPerGpu: 0 };
 
 export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
   const t = useTranslations('jobPolicy');
@@ -61,11 +64,11 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
     <Section title={t('title')} aside={mayManage && policy && edit}>
       {policy === undefined ? (
         <Awaited error={error} onRetry={refresh} height={60} />
-      ) : !licenses && !policy.gpusOnlyInJobs && LIMITS.every((name) => !policy[name]) ? (
+      ) : !licenses && !policy.gpusOnlyInJobs && LIMITS.every((name) => policy[name] == null) ? (
         <Note>{t('none')}</Note>
       ) : (
         <Table isFacts>
-          {LIMITS.filter((name) => policy[name]).map((name) => (
+          {LIMITS.filter((name) => policy[name] != null).map((name) => (
             <Fact key={name} name={t(name)}>
               {policy[name]}
             </Fact>
@@ -83,7 +86,7 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
                 name={name}
                 label={t(name)}
                 type="number"
-                min={name === 'outsideCpu' ? 0.1 : name === 'recallSeconds' ? 10 : 1}
+                min={MINIMUMS[name] ?? 1}
                 step={name === 'outsideCpu' ? 0.1 : 1}
                 placeholder={t('notSet')}
                 defaultValue={policy?.[name] ?? ''}

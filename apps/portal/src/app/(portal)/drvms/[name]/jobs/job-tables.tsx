@@ -31,10 +31,21 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
   const t = useTranslations('jobs');
   const { amounts, duration } = useAmounts();
   const moment = useMoment();
+  const hasPartitions = jobs.some(({ partition }) => partition && partition !== 'main');
   return (
     <ListTable
       label={t('jobs')}
-      heads={[t('id'), t('name'), t('state'), t('user'), t('start'), t('time'), t('cpu'), t('memory')]}
+      heads={[
+        t('id'),
+        t('name'),
+        t('state'),
+        t('user'),
+        ...(hasPartitions ? [t('fields.partition')] : []),
+        t('start'),
+        t('time'),
+        t('cpu'),
+        t('memory'),
+      ]}
       hasHover
     >
       {jobs.map((job) => {
@@ -69,6 +80,7 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
               {reason && t.has(`reasons.${reason}`) && <Detail>{t(`reasons.${reason}`)}</Detail>}
             </td>
             <td>{job.user}</td>
+            {hasPartitions && <td>{job.partition}</td>}
             <td className="numeric">
               {expectedStartAt
                 ? t('expected', { at: moment(expectedStartAt) })

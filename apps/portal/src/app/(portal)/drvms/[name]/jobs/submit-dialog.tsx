@@ -6,6 +6,7 @@ import { type ReactNode, useRef, useState } from 'react';
 import { useMutation, useQuery } from 'urql';
 import { randomId } from '@/graphql/connection';
 import { ProjectsQuery, SubmitJobMutation } from '@/graphql/jobs';
+import { PartitionsQuery } from '@/graphql/people';
 import { Dialog } from '@/parts/dialog';
 import { FileField } from '@/parts/file-field';
 import { Form } from '@/parts/form';
@@ -20,8 +21,11 @@ const FIELDS = {
   mem: '200M',
   time: '1:30:00',
   array: '1-30',
+  constraint: 'avx2&ssd',
+  gpus: 'a100:1',
 };
 
+const BUILT_IN_QOS = ['normal', 'preemptible'];
 const MAX_SCRIPT_KIB = 512;
 
 export default function SubmitDialog({
@@ -44,6 +48,8 @@ export default function SubmitDialog({
   const projects = (listed?.projects ?? []).flatMap(({ name, members }) =>
     members.includes(viewer.name) ? name : [],
   );
+  const [{ data: defined }] = useQuery({ query: PartitionsQuery, variables: { drvm } });
+  const choices = { partition: defined?.jobPolicy.partitions, qos: defined?.jobPolicy.qos };
   const [values, setValues] = useState<Record<string, string>>(like?.values ?? {});
   const [{ error, fetching }, submitJob] = useMutation(SubmitJobMutation);
   const last = useRef({ text: '', requestKey: '' });
@@ -107,6 +113,24 @@ export default function SubmitDialog({
               onChange={(event) => setValues({ ...values, [name]: event.currentTarget.value })}
             />
           ))}
+          {Object.entries(choices).map(
+            ([option, entries]) =>
+              entries && (
+                <NativeSelect
+                  key={option}
+                  label={t(`fields.${option}`)}
+                  data={[
+                    { value: '', label: t(like ? 'sameChoice' : 'defaultChoice') },
+                    ...new Set([
+                      ...entries.map(({ name }) => name),
+                      ...(option === 'qos' ? BUILT_IN_QOS : []),
+                    ]),
+                  ]}
+                  value={values[option] ?? ''}
+                  onChange={(event) => setValues({ ...values, [option]: event.currentTarget.value })}
+                />
+              ),
+          )}
           {projects.length > 0 && (
             <NativeSelect
               label={t('fields.account')}

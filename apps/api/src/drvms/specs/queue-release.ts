@@ -1,0 +1,25 @@
+import { compareReleases, DrvsError, msg, type QueuePolicy } from '@drvs/contracts';
+
+const PARTITIONS_SINCE = '0.6.0';
+
+/**
+ * Any slice can become the primary, and one of an earlier release would ignore partitions and QOS.
+ * @param releases of the node's agent, and of its container if that runs
+ * @throws DrvsError StateConflict
+ */
+export function requireQueueRelease(
+  { partitions, qos, gpuTypes }: QueuePolicy,
+  node: string,
+  releases: readonly (string | null)[],
+): void {
+  if (!(partitions ?? qos ?? gpuTypes)) return;
+  const old = releases.find((release) => release && compareReleases(release, PARTITIONS_SINCE) < 0);
+  if (!old) return;
+  throw new DrvsError(
+    'StateConflict',
+    msg`${node} runs release ${old}, which has no partitions, QOS or GPU types`,
+    {
+      hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+    },
+  );
+}

@@ -1,0 +1,102 @@
+/** Decides at a submission or an update whether a job could ever start in one of its partitions. */
+import { defaultPartitionOf, type Partition } from '@drvs/contracts';
+import { JobError } from '../job-error.js';
+import { qosOf, type Submission } from '../records/job-record.js';
+import { type CapacityDeps, jobSlices, largestSliceCpus, misfitOf } from './capacity.js';
+import { countGpuTypes, detectedGpusOf } from './gpu-types.js';
+import { NodeRules, nodesMeeting, queueNodesOf } from './node-rules.js';
+import { admits, onlyFor, partitionsOf, partitionsOfJob, policyOf, qosNamed } from './partitions.js';
+import { demandOf, limitSecondsOf, requireWithinPolicy } from './queue-limits.js';
+import type { ScratchSpace } from './scratch-space.js';
+
+export type Applicant = Omit<Submission, 'id' | 'at' | 'weight'>;
+
+export interface Admission {
+  /** The first that takes the job. */
+  readonly partition: Partition;
+  /** With the defaults. */
+  readonly limitSeconds: number | undefined;
+}
+
+const UNAVAILABLE = 'Requested node configuration is not available';
+
+/** @param askedSeconds undefined for the default time limit. @throws JobError, with the refusal of the first partition */
+export function admit(
+  deps: CapacityDeps,
+  scratch: ScratchSpace,
+  submission: Applicant,
+  askedSeconds: number | undefined,
+): Admission {
+  const { constraint, preference, gpuType } = submission.request;
+  for (const expression of [constraint, preference])
+    if (expression !== undefined) nodesMeeting(deps, expression);
+  if (gpuType !== undefined) requireGpuType(deps, gpuType);
+  const refusals: JobError[] = [];
+  for (const partition of candidatesOf(deps, submission)) {
+    try {
+      return { partition, limitSeconds: admitTo(deps, scratch, partition, submission, askedSeconds) };
+    } catch (error) {
+      if (!(error instanceof JobError)) throw error;
+      refusals.push(error);
+    }
+  }
+  throw (
+    refusals[0] ??
+    new JobError('Invalid partition name specified', {
+      hint: "The job's partition was removed. Choose another with Partition=NAME.",
+    })
+  );
+}
+
+/** `drvs run` and applications cannot name a partition, so they may use any if the default one refuses them. */
+function candidatesOf(deps: CapacityDeps, submission: Applicant): readonly Partition[] {
+  const policy = policyOf(deps);
+  if (submission.kind !== 'run') return partitionsOfJob(policy, {}, submission);
+  const all = partitionsOf(policy);
+  return [...new Set([defaultPartitionOf(all)!, ...all])];
+}
+
+/** @returns the job's time limit */
+function admitTo(
+  deps: CapacityDeps,
+  scratch: ScratchSpace,
+  partition: Partition,
+  submission: Applicant,
+  askedSeconds: number | undefined,
+): number | undefined {
+  const policy = policyOf(deps);
+  if (!admits(partition, submission))
+    throw new JobError('Invalid account or account/partition combination specified', {
+      hint: onlyFor('partition', partition),
+    });
+  const limitSeconds = limitSecondsOf(policy, askedSeconds, partition, qosNamed(policy, qosOf(submission)));
+  const rules = new NodeRules(deps);
+  const request = rules.requestIn(partition, submission.request);
+  const barred = request.nodes?.find((node) => request.excludedNodes?.includes(node));
+  if (barred !== undefined || rules.excludesAll(request))
+    throw new JobError(UNAVAILABLE, {
+      code: 'InsufficientResources',
+      hint: `The partition ${partition.name} has no node${barred === undefined ? '' : ` ${barred}`} that --constraint and --exclude allow. See sinfo -o "%P %N %f".`,
+    });
+  const misfit = misfitOf(deps, scratch, request);
+  if (misfit) throw misfit;
+  const sliceCpus = largestSliceCpus(jobSlices(deps), request);
+  requireWithinPolicy(policy, demandOf({}, submission, sliceCpus, partition.name));
+  return limitSeconds;
+}
+
+function requireGpuType(deps: CapacityDeps, type: string): void {
+  const { linux } = deps.spec();
+  const counts = [
+    ...jobSlices(deps).map(({ size }) => size.gpuTypes),
+    ...queueNodesOf(deps).map(({ name }) =>
+      countGpuTypes(linux, name, Object.keys(detectedGpusOf(linux, name))),
+    ),
+  ];
+  const known = [...new Set(counts.flatMap((each) => Object.keys(each ?? {})))].filter(Boolean).sort();
+  if (known.includes(type)) return;
+  throw new JobError(UNAVAILABLE, {
+    code: 'InsufficientResources',
+    hint: `This DRVM has no GPU of the type ${type}${known.length > 0 ? `, only ${known.join(', ')}` : ''}. Leave the type out, or ask a manager to name it with \`drvs job gpu-type set\`.`,
+  });
+}

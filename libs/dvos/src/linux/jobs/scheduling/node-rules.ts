@@ -1,0 +1,108 @@
+/** Turns the rule of a job into the nodes that it excludes now. The set is never stored, since slices come and go. */
+import type { JobRequest, Localizable, NodeRule, Partition, QueueNode } from '@drvs/contracts';
+import { exclusionsOf, InvalidConstraint, type PlaceRequest, parseConstraint } from '@drvs/policy';
+import type { Parts } from '../../../supervisor/primary/parts.js';
+import { JobError } from '../job-error.js';
+import type { Job, Submission } from '../records/job-record.js';
+import type { JobTable } from '../records/job-table.js';
+import { partitionsOfJob, policyOf } from './partitions.js';
+
+type RuleDeps = Parts<'spec' | 'peers'>;
+type TaskRuleDeps = RuleDeps & { readonly jobs: { readonly table: JobTable } };
+
+const MAX_LISTED_FEATURES = 40;
+
+/** The nodes of the DRVM's slices, and those that a drain has taken slices from. */
+export function queueNodesOf({ spec, peers }: RuleDeps): QueueNode[] {
+  const { nodes = [], drained = [] } = spec().linux ?? {};
+  const known = new Map(nodes.map((node) => [node.name, node]));
+  const names = new Set([...peers.all().map(({ nodeName }) => nodeName), ...drained.map(({ node }) => node)]);
+  return [...names].map((name) => known.get(name) ?? { name, features: [] });
+}
+
+/** Undefined if the job may use any node. */
+function ruleOf({ constraint, excludedNodes }: JobRequest, partition: Partition): NodeRule | undefined {
+  const hasSomeNodes = Boolean(partition.nodes?.length || partition.features?.length);
+  if (!hasSomeNodes && constraint === undefined && excludedNodes === undefined) return undefined;
+  return { partition: hasSomeNodes ? partition.name : undefined, constraint, excludedNodes };
+}
+
+/** The rule of the job that a task belongs to. */
+export function ruleOfTask(deps: TaskRuleDeps, { job: id = 0 }: { job?: number }): NodeRule | undefined {
+  const job = deps.jobs.table.find(id);
+  if (!job?.run) return undefined;
+  const submission = deps.jobs.table.submissionOf(job);
+  return ruleOf(submission.request, partitionsOfJob(policyOf(deps), job, submission)[0]!);
+}
+
+/** Why a task must not move to a node; undefined if it may. */
+export function whyExcluded(
+  deps: TaskRuleDeps,
+  record: { job?: number },
+  node: string,
+): Localizable | undefined {
+  const rule = ruleOfTask(deps, record);
+  const target = rule && queueNodesOf(deps).find(({ name }) => name === node);
+  return target && exclusionsOf(rule, policyOf(deps).partitions)(target);
+}
+
+/** @returns the nodes that meet the expression. @throws JobError if it is malformed, or names a feature that no node has */
+export function nodesMeeting(deps: RuleDeps, expression: string): string[] {
+  const nodes = queueNodesOf(deps);
+  const known = [...new Set(nodes.flatMap(({ features }) => features))].sort();
+  const refuse = (hint: string): JobError => new JobError('Invalid feature specification', { hint });
+  try {
+    const { names, isMetBy } = parseConstraint(expression);
+    const unknown = names.find((name) => !known.includes(name));
+    if (unknown === undefined) return nodes.flatMap(({ name, features }) => (isMetBy(features) ? name : []));
+    throw refuse(
+      `No node of this DRVM has the feature ${unknown}. Its features include ${known.slice(0, MAX_LISTED_FEATURES).join(', ') || 'none'}; see sinfo -o "%N %f".`,
+    );
+  } catch (error) {
+    if (!(error instanceof InvalidConstraint)) throw error;
+    throw refuse(`The expression cannot be read: ${error.message}. Join features with &, | and parentheses.`);
+  }
+}
+
+/** Evaluates each distinct rule once, so an instance must not outlive one pass or request. */
+export class NodeRules {
+  readonly #excluded = new Map<string, string[]>();
+  #nodes: QueueNode[] | undefined;
+
+  constructor(private readonly deps: RuleDeps) {}
+
+  get nodes(): QueueNode[] {
+    this.#nodes ??= queueNodesOf(this.deps);
+    return this.#nodes;
+  }
+
+  /** The request, with all nodes outside the partition and its constraint in `excludedNodes`. */
+  requestIn(partition: Partition, request: JobRequest): PlaceRequest {
+    const rule = ruleOf(request, partition);
+    const { preference } = request;
+    if (rule === undefined && preference === undefined) return request;
+    return {
+      ...request,
+      excludedNodes: rule && this.#excludedBy(rule),
+      avoidedNodes: preference === undefined ? undefined : this.#excludedBy({ constraint: preference }),
+    };
+  }
+
+  /** For each partition that the job may use. A job that has started has exactly one. */
+  requestsOf(job: Pick<Job, 'run'>, submission: Submission): PlaceRequest[] {
+    return partitionsOfJob(policyOf(this.deps), job, submission).map((partition) =>
+      this.requestIn(partition, submission.request),
+    );
+  }
+
+  excludesAll({ excludedNodes = [] }: JobRequest): boolean {
+    return this.nodes.length > 0 && excludedNodes.length >= this.nodes.length;
+  }
+
+  #excludedBy(rule: NodeRule): string[] {
+    return this.#excluded.getOrInsertComputed(JSON.stringify(rule), () => {
+      const whyNot = exclusionsOf(rule, policyOf(this.deps).partitions);
+      return this.nodes.flatMap((node) => (whyNot(node) ? node.name : []));
+    });
+  }
+}
