@@ -175,7 +175,7 @@ export function containerTests() {
       python3 -c 'import os, pty, sys
 pid, fd = pty.fork()
 if pid == 0: os.execvp("sh", ["sh", "-c", sys.argv[1] + " | cat"])
-os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[1])' "$run sh -c 'echo ready; sleep 601; :'"; left`;
+os.read(fd, 9); os.write(fd, b"\\x03"); print("interrupted", os.waitpid(pid, 0)[1])' "$run sh -c '(echo ready; exec sleep 601); :'"; left`;
     const script = `cat >cases <<'END'\n${cases}\nEND
       for run in env 'apptainer exec one.sif'; do run=$run bash cases 2>/dev/null; done; true`;
     const expected =
