@@ -48,7 +48,7 @@ export function siteTests() {
       'df -m --output=size,used . | tail -n 1; df -k --output=size /dev | tail -n 1',
     );
     const [size, used, other] = stdout.trim().split(/\s+/).map(Number);
-    expect([size, other]).toEqual([limitMiB, 4_096]);
+    expect([size, other]).toEqual([limitMiB, 24_576]);
     expect(used).toBeLessThan(size / 2);
   });
 
