@@ -28,9 +28,9 @@ test.each([
   expect(() => parseConstraint(text)).toThrow(cause),
 );
 
-test('any text is parsed with all its names, or refused as an invalid constraint', () => {
+test('any text is parsed with all its names, or refused as an invalid constraint', async () => {
   const unit = fc.constantFrom(...'aab&|,()()[* \0é');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 12 }), (text) => {
       let parsed: ReturnType<typeof parseConstraint>;
       try {
@@ -48,7 +48,7 @@ test('any text is parsed with all its names, or refused as an invalid constraint
   );
 });
 
-test('a printed expression tree evaluates as the tree does', () => {
+test('a printed expression tree evaluates as the tree does', async () => {
   const has = ['a', 'b'];
   const treeOf = (depth: number): fc.Arbitrary<[string, boolean]> => {
     const leaf = fc
@@ -62,7 +62,7 @@ test('a printed expression tree evaluates as the tree does', () => {
       );
     return fc.oneof(leaf, branch, branch);
   };
-  fc.assert(
+  await fc.assert(
     fc.property(treeOf(5), ([text, value]) => parseConstraint(text).isMetBy(has) === value),
     SEEDED,
   );

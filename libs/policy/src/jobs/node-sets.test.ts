@@ -93,7 +93,7 @@ const anyJob = fc.record({
   excludedNodes: someNodes,
 });
 
-test('over a whole run, no job starts on or moves to a node that it excludes, no node or quota is exceeded, and each job that fits ends', () => {
+test('over a whole run, no job starts on or moves to a node that it excludes, no node or quota is exceeded, and each job that fits ends', async () => {
   const nodes = NAMES.map((name, at) => node(name, at < 2 ? { gpus: 3, gpuTypes: { t4: 2, a100: 1 } } : {}));
   let moved = 0;
   const simulate = (jobs): void => {
@@ -159,14 +159,14 @@ test('over a whole run, no job starts on or moves to a node that it excludes, no
     }
     expect(waiting.filter((each) => placeJob(each.request, nodes))).toEqual([]);
   };
-  fc.assert(fc.property(fc.array(anyJob, { maxLength: 25, size: 'max' }), simulate), {
+  await fc.assert(fc.property(fc.array(anyJob, { maxLength: 25, size: 'max' }), simulate), {
     seed: 1,
     numRuns: 150,
   });
   expect(moved).toBeGreaterThan(0);
 });
 
-test('no drain, forced or not, moves a job to a node that it excludes', () => {
+test('no drain, forced or not, moves a job to a node that it excludes', async () => {
   const groupsOf = (all) =>
     all.map(({ cpus, excludedNodes }, id) => ({
       pids: [id],
@@ -174,7 +174,7 @@ test('no drain, forced or not, moves a job to a node that it excludes', () => {
       need: { node: 'drained', cpus, memoryMiB: 1_500 * cpus, gpus: 0 },
       excludedNodes,
     }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyJob).map(groupsOf), (groups) => {
       const rooms = NAMES.slice(1).map((name) => node(name));
       const plans = [
