@@ -13,7 +13,7 @@ import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import { useViewer } from '@/session/session';
 
-/** Options of sbatch, each with an example. */
+/** Options of sbatch, with an example where one works in every DRVM. */
 const FIELDS = {
   'job-name': '',
   chdir: '',
@@ -21,8 +21,8 @@ const FIELDS = {
   mem: '200M',
   time: '1:30:00',
   array: '1-30',
-  constraint: 'avx2&ssd',
-  gpus: 'a100:1',
+  constraint: '',
+  gpus: '',
 };
 
 const BUILT_IN_QOS = ['normal', 'preemptible'];
