@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
-#include <linux/nsfs.h>
 #include <linux/securebits.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -166,18 +165,3 @@ int fstat(int fd, struct stat *status) {
 }
 
 int fstat64(int fd, struct stat64 *status) { return fstat(fd, (struct stat *)status); }
-
-/*
- * CRIU refuses a nested user namespace. That of containers has the task's ids, and its processes have no capabilities (enter-container.c).
- * So CRIU is shown the task's namespace in its place, and restores them there.
- */
-int fstatat(int folder, const char *path, struct stat *status, int flags) {
-  if (strcmp(path, "ns/user") != 0) return syscall(SYS_newfstatat, folder, path, status, flags);
-  int own = openat(folder, path, O_RDONLY);
-  if (own < 0) return -1;
-  int parent = ioctl(own, NS_GET_PARENT), host = ioctl(parent, NS_GET_PARENT), result = fstat(host < 0 ? own : parent, status);
-  close(host), close(parent), close(own);
-  return result;
-}
-
-int fstatat64(int folder, const char *path, struct stat64 *status, int flags) { return fstatat(folder, path, (struct stat *)status, flags); }

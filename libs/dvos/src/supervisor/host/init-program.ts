@@ -101,6 +101,7 @@ export function hostProgramFolder(): Promise<string> {
       '-fPIC',
       ...[
         'criu-boot-clock.c',
+        'criu-containers.c',
         'criu-directories.c',
         'criu-preload.c',
         'criu-process-tree.c',

@@ -43,6 +43,7 @@ import { join, relative } from 'node:path';
 import { SENT_FILE } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
 import { execute } from '../../../host/programs.js';
+import { criuReason, unreadPagesReason } from './criu-log.js';
 import type { CriuEnvironment } from './criu-programs.js';
 import { PAGES_FILE } from './state-archive.js';
 
@@ -106,9 +107,6 @@ if [ -e $step.begun ] || [ -e $step.killed ]; then status=137; else
   wait $!; status=$?
 fi
 echo $status > $step.part && mv $step.part $step.status`;
-/** When CRIU cannot read the pages of shared memory, it only logs that, and leaves zeros in their place (criu/shmem.c). */
-const UNREAD_PAGES = / Error \([^)]*pagemap\.c:\d+\): (.*)/;
-const HARMLESS_ERROR = /RLIMIT_NOFILE/;
 
 export class StepFailed extends Error {
   /** @param isRefusal CRIU gave the reason; otherwise runc failed or was killed */
@@ -302,8 +300,8 @@ export class CheckpointFolder {
       ],
       container,
     );
-    const unread = stored && UNREAD_PAGES.exec(this.#read('work/restore.log'));
-    if (unread) throw new StepFailed(`cannot read its pages from the pool: ${unread[1]}`, false);
+    const unread = stored && unreadPagesReason(this.#read('work/restore.log'));
+    if (unread) throw new StepFailed(`cannot read its pages from the pool: ${unread}`, false);
   }
 
   /** Has the held task take its file locks, and waits while others hold them. @throws StepFailed */
@@ -470,10 +468,3 @@ const statsIn = (...folders: string[]): Stats[] =>
       (name) => statSync(join(folder, name), { throwIfNoEntry: false }) ?? [],
     ),
   );
-
-/** The first error is the cause; the others follow from it. File names in it are the guest's, so controls are dropped. */
-function criuReason(log: string): string | undefined {
-  return [...log.matchAll(/ Error \([^)]*\): (.*)/g)]
-    .map((match) => match[1]!.replace(/\p{Cc}/gu, ' ').trim())
-    .find((text) => !HARMLESS_ERROR.test(text));
-}
