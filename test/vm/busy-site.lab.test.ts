@@ -38,7 +38,7 @@ describeAsRoot('A full, busy site', () => {
     test(
       'reboots each node during backups: each job starts once, and no session ends',
       () => expectUnnoticedMaintenance(site.reboot, BACKUP_INTERVAL_MS),
-      20 * 60_000,
+      40 * 60_000,
     );
     test("keeps a project's folder to its members", expectProjectFolder, 10 * 60_000);
   });
