@@ -1,5 +1,6 @@
 /** Fair share: what the scheduler gets of it, and the factors that Slurm's commands show. */
 import { FairTree, type Payer, type ShareTree } from '@drvs/policy';
+import { cachedForTurn } from '../../../driver/turn-cache.js';
 import type { Parts } from '../../../supervisor/primary/parts.js';
 import type { Job, Submission } from '../records/job-record.js';
 import type { JobTable } from '../records/job-table.js';
@@ -17,8 +18,10 @@ export interface Standings {
 }
 
 export class Shares {
-  /** These serve all rows of a listing, and end with the current turn of the event loop. */
-  #cache: { standings?: Standings; totalCharge?: number } | undefined;
+  readonly #standings = cachedForTurn(() => this.#rank());
+  readonly #totalCharge = cachedForTurn(() =>
+    this.table.accounts.values().reduce((sum, account) => sum + chargeOf(account, Date.now()), 0),
+  );
 
   constructor(
     private readonly deps: Parts<'spec' | 'people'>,
@@ -74,28 +77,16 @@ export class Shares {
 
   /** As Slurm's classic algorithm: 1 without usage, and 0.5 for a person who has used exactly their share. */
   classicOf(user: string): { charge: number; share: number; usage: number; fairShare: number } {
-    const [{ accounts }, cache, now] = [this.table, this.#current, Date.now()];
-    cache.totalCharge ??= accounts.values().reduce((sum, account) => sum + chargeOf(account, now), 0);
+    const [{ accounts }, now, totalCharge] = [this.table, Date.now(), this.#totalCharge()];
     const charge = accounts.has(user) ? chargeOf(accounts.get(user)!, now) : 0;
     const share = 1 / (accounts.size + Number(!accounts.has(user)));
-    const usage = cache.totalCharge > 0 ? charge / cache.totalCharge : 0;
+    const usage = totalCharge > 0 ? charge / totalCharge : 0;
     return { charge, share, usage, fairShare: 2 ** (-usage / share) };
   }
 
   /** Undefined while the projects do not order the queue. */
   standings(): Standings | undefined {
-    if (!treeOf(this.deps).ordersQueue) return undefined;
-    this.#current.standings ??= this.#rank();
-    return this.#current.standings;
-  }
-
-  get #current(): { standings?: Standings; totalCharge?: number } {
-    if (this.#cache === undefined)
-      queueMicrotask(() => {
-        this.#cache = undefined;
-      });
-    this.#cache ??= {};
-    return this.#cache;
+    return treeOf(this.deps).ordersQueue ? this.#standings() : undefined;
   }
 
   #rank(): Standings {

@@ -1,7 +1,8 @@
 /** Takes running jobs off nodes without losing their work: each is moved or saved, and requeued only as a last resort. */
 import { randomUUID } from 'node:crypto';
 import { DrvsError, type Localizable, msg } from '@drvs/contracts';
-import { occupy, placeJob, type RunningJob, type TargetRoom } from '@drvs/policy';
+import { occupy, placeJob, type RunningJob } from '@drvs/policy';
+import { cachedForTurn } from '../../../driver/turn-cache.js';
 import type { JobDeps } from '../job-deps.js';
 import type { Job, Run } from '../records/job-record.js';
 import type { SaveReason } from '../records/save-reason.js';
@@ -45,7 +46,7 @@ type Deps = CapacityDeps &
 export class Evictions {
   readonly #progress = new WeakMap<Run, Progress>();
   /** Shared by the evictions of one pass, since finding the free room takes time for every running job. */
-  #rooms: TargetRoom[] | undefined;
+  readonly #freeRooms = cachedForTurn(() => freeRooms(this.deps, this.deps.scheduling.running()));
 
   constructor(private readonly deps: Deps) {}
 
@@ -99,14 +100,5 @@ export class Evictions {
       savedParts.map(async ({ pid }, position) => deps.migrate(pid, targets[position]!.node, randomUUID())),
     );
     return moves.every(({ status }) => status === 'fulfilled');
-  }
-
-  #freeRooms(): TargetRoom[] {
-    if (this.#rooms === undefined)
-      queueMicrotask(() => {
-        this.#rooms = undefined;
-      });
-    this.#rooms ??= freeRooms(this.deps, this.deps.scheduling.running());
-    return this.#rooms;
   }
 }
