@@ -62,6 +62,7 @@ export class TaskTable {
   readonly #ended = new Map<number, Task>();
   readonly #byAccount = new TaskIndex(({ uid }) => uid);
   readonly #byCaller = new TaskIndex(({ record }) => record.container?.caller);
+  readonly #byParent = new TaskIndex(({ record }) => record.ppid);
   readonly #byRequestKey = new Map<string, Task>();
   readonly #outsideJobsOrWithGpus = new Set<Task>();
   readonly #withScreens = new Set<Task>();
@@ -108,6 +109,11 @@ export class TaskTable {
   /** The living tasks that the `apptainer` commands of a task have started. */
   containersOf(pid: number): Task[] {
     return this.#byCaller.get(pid);
+  }
+
+  /** The living tasks that a task has started. */
+  childrenOf(pid: number): Task[] {
+    return this.#byParent.get(pid);
   }
 
   /** The living tasks that are outside jobs or have GPUs, and perhaps some others. Most tasks of a large DRVM are neither. */
@@ -218,6 +224,7 @@ export class TaskTable {
     this.#slots.add(record.slot);
     this.#byAccount.add(task);
     this.#byCaller.add(task);
+    this.#byParent.add(task);
     if (record.reservation?.gpus.length !== 0) this.#outsideJobsOrWithGpus.add(task);
     return task;
   }
@@ -240,6 +247,7 @@ export class TaskTable {
     this.#alive.delete(task.pid);
     this.#byAccount.delete(task);
     this.#byCaller.delete(task);
+    this.#byParent.delete(task);
     this.#outsideJobsOrWithGpus.delete(task);
     this.loads.update(task);
     this.#ended.set(task.pid, task);

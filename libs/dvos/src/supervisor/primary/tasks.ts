@@ -250,7 +250,7 @@ export class Tasks {
 
   /** Their connections to its `on` commands may never close by themselves. */
   #hangUpChildren({ pid }: Task): void {
-    for (const child of this.deps.table.alive().filter(({ record }) => record.ppid === pid)) {
+    for (const child of this.deps.table.childrenOf(pid)) {
       if (child.state === 'starting') this.end(child, endingOfSignal(SIGHUP));
       else child.session.hangUp();
     }
