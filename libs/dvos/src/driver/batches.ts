@@ -3,6 +3,19 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 
 /** About 10 ms of work on jobs. */
 export const BATCH_SIZE = 1_000;
+/** No further step begins after this time in one turn. */
+const TURN_MS = 5;
+
+/** Work that may be interrupted wherever it yields. */
+export type Steps<T> = Generator<void, T>;
+
+let lastTurn = Promise.resolve();
+
+/** Resolves in a turn of the event loop that no other caller gets, so that concurrent work does not add up to one stall. */
+export function ownTurn(): Promise<void> {
+  lastTurn = lastTurn.then(() => nextTurn());
+  return lastTurn;
+}
 
 /**
  * Calls `work` for one batch of the items in each turn of the event loop. The first call is synchronous.
@@ -15,6 +28,26 @@ export async function forEachBatch<T>(
 ): Promise<void> {
   for (let at = 0; at < items.length && !signal?.aborted; at += BATCH_SIZE) {
     work(items.slice(at, at + BATCH_SIZE));
-    if (items.length > BATCH_SIZE) await nextTurn();
+    if (items.length > BATCH_SIZE) await ownTurn();
+  }
+}
+
+export function atOnce<T>(steps: Steps<T>): T {
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+/** Spreads the steps over later turns of the event loop. @returns undefined if `isWanted` is false at the start of one */
+export async function inTurns<T>(steps: Steps<T>, isWanted: () => boolean): Promise<T | undefined> {
+  for (;;) {
+    await ownTurn();
+    if (!isWanted()) return undefined;
+    const untilMs = performance.now() + TURN_MS;
+    do {
+      const { done, value } = steps.next();
+      if (done) return value;
+    } while (performance.now() < untilMs);
   }
 }

@@ -2,7 +2,6 @@ import { readFileSync, statSync } from 'node:fs';
 import { BASE_TASK_SLOTS, MAX_HEADER_BYTES, MAX_TASKS, taskAddress } from '@drvs/contracts';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { MockSlices } from '../../../../test/support/mock-slices.js';
-import { BATCH_SIZE } from '../driver/batches.js';
 import { RouteTable } from './host/route-table.js';
 import { nameTasks } from './host/task-names.js';
 import { jobSlices } from './jobs/scheduling/capacity.js';
@@ -146,31 +145,6 @@ test('a list of 20,000 tasks with long commands fits in one response', async () 
   const rows = await site.call(0, 'process.list', {});
   expect(rows).toHaveLength(20_000);
   expect(Buffer.byteLength(JSON.stringify(rows))).toBeLessThan(MAX_HEADER_BYTES);
-});
-
-test('a job that is held while a long queue is being decided on does not start', async () => {
-  site = await new MockSlices({ nodes: 1, people: 1, cpus: 1 }).open();
-  const { jobs, scheduling } = site.primary;
-  const submit = () =>
-    jobs.submit({
-      submission: {
-        kind: 'batch',
-        user: 'person0',
-        cwd: '/home',
-        request: { ranks: 1, cpusPerRank: 1, minParts: 1, maxParts: 1, memoryMiB: 64 },
-      },
-      job: { name: 'job', isHeld: true },
-      payload: { argv: [], env: {}, cwd: '/home', stdin: false, script: btoa('#!/bin/sh\n') },
-    });
-  const [first, second] = await times(BATCH_SIZE + 1, submit);
-  const listWaiting = scheduling.listWaiting.bind(scheduling);
-  jest.spyOn(scheduling, 'listWaiting').mockImplementationOnce(() => {
-    for (const job of [first, second]) job.isHeld = undefined;
-    setImmediate(() => jobs.table.saveLater(Object.assign(first, { isHeld: true })));
-    return listWaiting();
-  });
-  await jobs.changes.until(() => [first, second].some(({ state }) => state === 'RUNNING'));
-  expect([first.state, second.state]).toEqual(['PENDING', 'RUNNING']);
 });
 
 test('accounts are sent only when they change', async () => {

@@ -1,17 +1,24 @@
 /** One pass over the job queue. A queue of at most one batch gets all of it in one turn of the event loop. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { WaitingJob } from '@drvs/policy';
-import { BATCH_SIZE, forEachBatch } from '../../driver/batches.js';
+import { BATCH_SIZE, forEachBatch, inTurns, ownTurn, type Steps } from '../../driver/batches.js';
 import type { UsageMeter } from './accounting/usage-meter.js';
 import type { Evictions } from './drain/evictions.js';
 import type { JobDeps } from './job-deps.js';
 import type { Job } from './records/job-record.js';
 import type { Callers } from './running/callers.js';
 import type { Runs } from './running/runs.js';
+import type { PreparedViews } from './scheduling/running-jobs.js';
 import type { Scheduling } from './scheduling/scheduling.js';
 import type { WaitingList } from './scheduling/waiting-jobs.js';
 
-type PassDeps = JobDeps<'acceptsWork' | 'signal' | 'spec'> & {
+/** After this many preparations have been outdated, the pass decides without one, in a single turn. */
+const MAX_PREPARATIONS = 2;
+
+interface Preparation {
+  readonly list: WaitingList;
+  readonly views: PreparedViews;
+}
+
+type PassDeps = JobDeps<'acceptsWork' | 'signal' | 'spec' | 'table'> & {
   runs: Runs;
   callers: Callers;
   meter: UsageMeter;
@@ -32,30 +39,43 @@ export async function runPass(deps: PassDeps): Promise<void> {
   };
   const active = jobs.table.active();
   await forEachBatch(active, follow, signal);
+  await forEachBatch(deps.table.alive(), (tasks) => acceptsWork() && runs.killOrphans(tasks), signal);
   if (!acceptsWork()) return;
-  runs.killOrphans();
   callers.check();
   meter.countOutside();
   if (isCounting) meter.save();
-  const list = active.length > BATCH_SIZE ? await listInOwnTurn(deps) : scheduling.listWaiting();
-  if (list === undefined) return;
-  scheduling.run(list);
+  const prepared = active.length > BATCH_SIZE ? await prepareInTurns(deps) : undefined;
+  if (!acceptsWork()) return;
+  scheduling.run(prepared?.list, prepared?.views);
   scheduling.preemption.carryOut(deps.evictions);
   jobs.table.prune();
 }
 
-/** Leaves out the jobs that change before the next turn. @returns undefined if the policy changes or the primary closes meanwhile */
-async function listInOwnTurn({
+function* prepare(scheduling: Scheduling): Steps<Preparation> {
+  return { views: yield* scheduling.prepareRunning(), list: yield* scheduling.listWaiting() };
+}
+
+/**
+ * Leaves out the jobs that change meanwhile. It begins again if the policy changes, or a job for which room is being kept, since
+ * other jobs would take that room.
+ */
+async function prepareInTurns({
   jobs,
   scheduling,
   spec,
   acceptsWork,
-}: PassDeps): Promise<WaitingList | undefined> {
-  await nextTurn();
-  if (!acceptsWork()) return undefined;
-  const [{ linux }, list] = [spec(), scheduling.listWaiting()];
-  const isUnchanged = await jobs.table.unchangedDuring(nextTurn());
-  if (!acceptsWork() || spec().linux !== linux) return undefined;
-  const isCurrent = ({ id }: WaitingJob): boolean => isUnchanged(id) && !jobs.isBusy(jobs.table.find(id)!);
-  return { ...list, waiting: list.waiting.filter(isCurrent) };
+}: PassDeps): Promise<Preparation | undefined> {
+  for (let count = 0; count < MAX_PREPARATIONS; count++) {
+    const { linux } = spec();
+    const isWanted = (): boolean => acceptsWork() && spec().linux === linux;
+    const preparing = inTurns(prepare(scheduling), isWanted);
+    const changed = await jobs.table.changedDuring(preparing.then(ownTurn));
+    const [prepared, ids] = [await preparing, new Set(changed.values().map(({ id }) => id))];
+    if (prepared === undefined || !isWanted() || scheduling.reservedIds.some((id) => ids.has(id))) continue;
+    const { list, views } = prepared;
+    for (const job of changed) views.byJob.delete(job);
+    const waiting = list.waiting.filter(({ id }) => !ids.has(id) && !jobs.isBusy(jobs.table.find(id)!));
+    return { list: { ...list, waiting }, views };
+  }
+  return undefined;
 }

@@ -1,5 +1,6 @@
 /** Bounds each person's part of the primary's one thread, which a loop of `squeue` or `sbatch` over a long queue would fill. */
 import { KeyedQueue } from '@drvs/drvmm-core/async';
+import { ownTurn } from '../../../driver/batches.js';
 import type { Parts } from '../../../supervisor/primary/parts.js';
 
 const SHARE = 0.2;
@@ -25,7 +26,8 @@ export class CommandPacer {
         performance.now() - BURST_MS / SHARE,
       );
       const waitMs = dueMs - performance.now();
-      await new Promise((wake) => (waitMs > 0 ? setTimeout(wake, waitMs) : setImmediate(wake)));
+      if (waitMs > 0) await new Promise((wake) => setTimeout(wake, waitMs));
+      await ownTurn();
       const beganMs = performance.now();
       command().then(resolve, reject);
       // Called from a microtask, this fires when all others have run.

@@ -54,8 +54,8 @@ export class JobTable {
   readonly #submissions = new Map<number, { submission: Submission; jobs: Job[] }>();
   readonly #keys = new Map<string, number>();
   readonly #journal: PoolJournal<object>;
-  /** While `unchangedDuring` waits. */
-  #changed: Set<object> | undefined;
+  /** While `changedDuring` waits. */
+  #changed: Set<Job> | undefined;
   #lastId = 0;
   #endedWeight = 0;
 
@@ -160,6 +160,7 @@ export class JobTable {
       splitFrom: job.id,
     };
     this.outbox.note(job);
+    this.#changed?.add(job);
     this.#insert(part, this.submissionOf(job));
     return part;
   }
@@ -206,21 +207,22 @@ export class JobTable {
 
   /** Call it after every change. Resolves when that is durable. */
   async save(...entries: (Job | Submission | Account)[]): Promise<void> {
-    for (const entry of entries) if ('state' in entry) this.#file(entry);
-    for (const entry of entries) this.#changed?.add(entry);
+    for (const entry of entries) {
+      if ('state' in entry) this.#file(entry);
+      else if ('request' in entry && this.#changed)
+        for (const job of this.membersOf(entry.id)) this.#changed.add(job);
+    }
     await Promise.all(new Set(entries.map((entry) => this.#journal.append(entry))));
   }
 
-  /** One caller at a time. @returns a test of whether the job with an id, and its submission, stayed as they were */
-  async unchangedDuring(wait: Promise<void>): Promise<(id: number) => boolean> {
-    const changed = new Set<object>();
+  /** One caller at a time. @returns the jobs that have changed meanwhile, or whose submissions have */
+  async changedDuring(wait: Promise<unknown>): Promise<Set<Job>> {
+    const changed = new Set<Job>();
     this.#changed = changed;
-    await wait;
-    this.#changed = undefined;
-    return (id) => {
-      const job = this.#active.get(id);
-      return job !== undefined && !changed.has(job) && !changed.has(this.submissionOf(job));
-    };
+    await wait.finally(() => {
+      this.#changed = undefined;
+    });
+    return changed;
   }
 
   /** A failure is made up for by the next write. */
@@ -280,6 +282,7 @@ export class JobTable {
   }
 
   #file(job: Job): void {
+    this.#changed?.add(job);
     this.outbox.note(job);
     if (hasEnded(job) ? this.#ended.has(job.id) : this.#active.has(job.id)) return;
     this.#unfile(job);
@@ -301,6 +304,7 @@ export class JobTable {
 
   #forget(job: Job): void {
     const { submission, jobs } = this.#submissions.get(job.submission)!;
+    this.#changed?.add(job);
     this.#unfile(job);
     this.outbox.withdraw(job);
     jobs.splice(jobs.indexOf(job), 1);

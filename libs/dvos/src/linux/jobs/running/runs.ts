@@ -126,8 +126,8 @@ export class Runs {
   }
 
   /** Kills the tasks of jobs that were cancelled while they waited, and those that a failure left between the two journals. */
-  killOrphans(): void {
-    for (const task of this.deps.table.alive().filter(({ record }) => record.job !== undefined)) {
+  killOrphans(tasks: readonly Task[]): void {
+    for (const task of tasks.filter(({ record, state }) => record.job !== undefined && state !== 'ended')) {
       const job = this.table.find(task.record.job!);
       if (
         !job ||

@@ -1,7 +1,7 @@
 /** When the waiting jobs are expected to start. A long queue takes seconds to simulate, so readers get the last result meanwhile. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { expectedWaits, type QueueState } from '@drvs/policy';
+import { ownTurn } from '../../../driver/batches.js';
 import { logFailure } from '../../../driver/log-failure.js';
 
 /** A simulation that took several turns of the event loop is not repeated for this many times its duration. */
@@ -50,7 +50,7 @@ export class Forecast {
         work += state.running.length + state.waiting.length;
         if (work < WORK_PER_TURN) continue;
         [work, turns] = [0, turns + 1];
-        await nextTurn();
+        await ownTurn();
         if (this.signal.aborted) return;
       }
       this.#last = { at, waits };

@@ -12,7 +12,7 @@ import {
   type Schedule,
   type WaitingJob,
 } from '@drvs/policy';
-import { BATCH_SIZE } from '../../../driver/batches.js';
+import { atOnce, BATCH_SIZE, type Steps } from '../../../driver/batches.js';
 import { logFailure } from '../../../driver/log-failure.js';
 import { type ResumeDeps, resumeJob } from '../drain/job-resume.js';
 import { RoomClaims } from '../drain/room-claims.js';
@@ -30,7 +30,7 @@ import { NodeRules } from './node-rules.js';
 import type { Obstacle } from './obstacle.js';
 import { Preemption } from './preemption.js';
 import { Prospects } from './prospects.js';
-import { RunningJobs } from './running-jobs.js';
+import { type PreparedViews, RunningJobs } from './running-jobs.js';
 import { StartFailures } from './start-failures.js';
 import { ownReasonOf, WaitingJobs, type WaitingList } from './waiting-jobs.js';
 
@@ -72,6 +72,8 @@ const HALTED_DETAIL =
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
+  /** As of the last pass: the blocked jobs for which the scheduler keeps room. */
+  reservedIds: number[] = [];
   readonly claims: RoomClaims;
   readonly forecast: Forecast;
   readonly preemption: Preemption;
@@ -135,7 +137,7 @@ export class Scheduling {
   /** The scheduler's input as it is now. */
   state(): QueueState {
     const prospects = new Prospects(this.deps, this.#failures);
-    return this.#stateOf(this.#waitingJobs.list(prospects), prospects);
+    return this.#stateOf(atOnce(this.#waitingJobs.list(prospects)), prospects);
   }
 
   /** As `state`, but that of the last pass if the queue is long. */
@@ -144,18 +146,23 @@ export class Scheduling {
   }
 
   /** The first half of a decision. */
-  listWaiting(): WaitingList {
+  *listWaiting(): Steps<WaitingList> {
     this.#failures.prune();
-    return this.#waitingJobs.list(new Prospects(this.deps, this.#failures));
+    return yield* this.#waitingJobs.list(new Prospects(this.deps, this.#failures));
   }
 
-  /** @param list none of its jobs may have changed since it was made */
-  run(list = this.listWaiting()): void {
+  /** Optional before `run`, which then has less to do. */
+  prepareRunning(): Steps<PreparedViews> {
+    return this.#runningJobs.prepare(new NodeRules(this.deps));
+  }
+
+  /** None of the jobs in `list` and `prepared` may have changed since these were made. */
+  run(list = atOnce(this.listWaiting()), prepared?: PreparedViews): void {
     const { table, deps } = this;
     const active = table.active();
     this.#obstacles = list.obstacles;
     const prospects = new Prospects(deps, this.#failures);
-    const { state, borrowed } = this.#withoutBorrowers(this.#stateOf(list, prospects));
+    const { state, borrowed } = this.#withoutBorrowers(this.#stateOf(list, prospects, prepared));
     this.#longQueueState = active.length > BATCH_SIZE ? state : undefined;
     this.forecast.outdate();
     const { starts, moves, movesFor, reservations, tooLarge, keptOff } = this.advanceReservations.schedule(
@@ -175,8 +182,11 @@ export class Scheduling {
         },
       );
     deps.jobs.isContended = Boolean(first);
-    for (const { id } of reservations) this.#noteReserved(table.find(id)!);
-    const oversized = active.filter(({ id }) => this.#obstacles.get(id)?.lacksResources);
+    this.reservedIds = reservations.map(({ id }) => id);
+    for (const id of this.reservedIds) this.#noteReserved(table.find(id)!);
+    const oversized = active.filter(
+      ({ id, state }) => state === 'PENDING' && this.#obstacles.get(id)?.lacksResources,
+    );
     this.counts = {
       active: active.reduce(
         (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)!) ? countOf(job) : 0),
@@ -206,8 +216,8 @@ export class Scheduling {
   }
 
   /** With what they take of the DRVM's own room. */
-  running(rules = new NodeRules(this.deps)): RunningJob[] {
-    return this.#runningJobs.list(rules);
+  running(prepared?: PreparedViews, rules = new NodeRules(this.deps)): RunningJob[] {
+    return this.#runningJobs.list(rules, prepared);
   }
 
   /**
@@ -241,8 +251,12 @@ export class Scheduling {
     );
   }
 
-  #stateOf({ waiting, usage, tree }: WaitingList, prospects: Prospects): QueueState {
-    const running = this.running(prospects.rules);
+  #stateOf(
+    { waiting, usage, tree }: WaitingList,
+    prospects: Prospects,
+    prepared?: PreparedViews,
+  ): QueueState {
+    const running = this.running(prepared, prospects.rules);
     return {
       nodes: prospects.nodes.filter(({ node }) => !this.claims.isClosed(node)),
       running: [

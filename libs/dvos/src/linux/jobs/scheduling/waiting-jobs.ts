@@ -1,5 +1,6 @@
 /** The waiting jobs as the scheduler sees them: which may start, in which order and within which limits, and why the others may not. */
 import { fairShareOf, nodeSetOf, type Payer, type QueueState, type WaitingJob } from '@drvs/policy';
+import type { Steps } from '../../../driver/batches.js';
 import { Budgets } from '../accounting/budgets.js';
 import { chargeOf } from '../accounting/job-usage.js';
 import { treeOf } from '../accounting/project-index.js';
@@ -32,10 +33,18 @@ export interface WaitingList extends Pick<QueueState, 'waiting' | 'usage' | 'tre
   readonly obstacles: Map<number, Obstacle>;
 }
 
+/** What one list has found and handed out so far. Another may be made between its steps. */
+interface Listing extends Pick<WaitingList, 'obstacles'> {
+  readonly prospects: Prospects;
+  /** By array, its jobs that run or may start. */
+  readonly started: Map<number, number>;
+  readonly allowances: Allowances;
+  readonly branchLimits: BranchLimits;
+}
+
 export class WaitingJobs {
-  /** Of the latest list. */
+  /** Of the latest complete list. */
   #branchLimits: BranchLimits | undefined;
-  #obstacles = new Map<number, Obstacle>();
 
   constructor(
     private readonly deps: JobDeps<'spec' | 'people' | 'files'> & { runs: Pick<Runs, 'stop'> },
@@ -43,40 +52,59 @@ export class WaitingJobs {
     private readonly reservations: Reservations,
   ) {}
 
-  list(prospects: Prospects): WaitingList {
-    const active = this.table.active();
-    this.#obstacles = new Map();
-    // A job that a drain has saved keeps its licenses and its place within limits, or it might not get them back.
-    const admitted = active.filter((job) => isRunning(job) || isDisplaced(job));
-    const started = new Map<number, number>();
-    const dependencies = new Dependencies(this.table);
-    const budgets = new Budgets(this.deps);
-    const policy = policyOf(this.deps);
-    const allowances = new Allowances(policy);
+  /** Jobs may change between the steps, and the caller must then ignore their entries. The policy must not change, and no job may start. */
+  *list(prospects: Prospects): Steps<WaitingList> {
+    const { table, deps } = this;
+    const active = table.active();
     const savedRank = active.filter(isSaved).length < MAX_SAVED_JOBS ? 1 : -1;
     const usage = new Map(
-      this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
+      table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
     );
-    const tree = this.deps.jobs.shares.tree();
-    this.#branchLimits = new BranchLimits(treeOf(this.deps), { usage, tree }, this.#branchLimits);
-    for (const job of admitted) {
-      const submission = this.table.submissionOf(job);
-      if (submission.array) started.set(submission.id, (started.get(submission.id) ?? 0) + 1);
-      allowances.hold(
-        demandOf(job, submission, 0, prospects.rules.partitionAfterStart(job, submission).name),
-      );
-      this.#branchLimits.hold(job, submission);
+    const tree = deps.jobs.shares.tree();
+    const listing: Listing = {
+      prospects,
+      obstacles: new Map(),
+      started: new Map(),
+      allowances: new Allowances(policyOf(deps)),
+      branchLimits: new BranchLimits(treeOf(deps), { usage, tree }, this.#branchLimits),
+    };
+    // In one step, because a verdict on a dependency is final.
+    const [dependencies, budgets] = [new Dependencies(table), new Budgets(deps)];
+    const eligible = active.filter(
+      (job) =>
+        job.state === 'PENDING' &&
+        !deps.jobs.isBusy(job) &&
+        this.#isEligible(job, dependencies, budgets, listing),
+    );
+    for (const job of active) {
+      yield;
+      // A job that a drain has saved keeps its licenses and its place within limits, or it might not get them back.
+      if ((isRunning(job) || isDisplaced(job)) && table.find(job.id)) this.#hold(job, listing);
     }
+    const isWaiting = (job: Job): boolean => job.state === 'PENDING' && table.find(job.id) === job;
+    const waiting: WaitingJob[] = [];
+    for (const job of this.#inOrder(eligible.filter(isWaiting), { usage, tree }, savedRank)) {
+      yield;
+      if (isWaiting(job)) waiting.push(...this.#waitingOf(job, listing));
+    }
+    this.#branchLimits = listing.branchLimits;
+    return { waiting, usage, tree, obstacles: listing.obstacles };
+  }
+
+  #hold(job: Job, { prospects, started, allowances, branchLimits }: Listing): void {
+    const submission = this.table.submissionOf(job);
+    if (submission.array) started.set(submission.id, (started.get(submission.id) ?? 0) + 1);
+    allowances.hold(demandOf(job, submission, 0, prospects.rules.partitionAfterStart(job, submission).name));
+    branchLimits.hold(job, submission);
+  }
+
+  /** @param savedRank 1 if saved jobs go after those that have not started, and -1 if before */
+  #inOrder(jobs: readonly Job[], usage: Pick<QueueState, 'usage' | 'tree'>, savedRank: number): Job[] {
+    const policy = policyOf(this.deps);
     // Licenses are handed out in this order, so they too go by fair share.
-    const fairShare = policy.licenses && fairShareOf({ usage, tree });
+    const fairShare = policy.licenses && fairShareOf(usage);
     const payerOf = (job: Job): Payer => this.deps.jobs.shares.payerOf(job, this.table.submissionOf(job));
-    const waiting = active
-      .filter(
-        (job) =>
-          job.state === 'PENDING' &&
-          !this.deps.jobs.isBusy(job) &&
-          this.#isEligible(job, dependencies, budgets),
-      )
+    return jobs
       .map((job) => ({ job, rank: bestRankOf(policy, job, this.table.submissionOf(job)) }))
       .sort(
         ({ job: a, rank }, { job: b, rank: other }) =>
@@ -89,18 +117,17 @@ export class WaitingJobs {
           a.submission - b.submission ||
           (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
       )
-      .flatMap(({ job }) => this.#waitingOf(job, prospects, started, allowances));
-    return { waiting, usage, tree, obstacles: this.#obstacles };
+      .map(({ job }) => job);
   }
 
-  #isEligible(job: Job, dependencies: Dependencies, budgets: Budgets): boolean {
+  #isEligible(job: Job, dependencies: Dependencies, budgets: Budgets, { obstacles }: Listing): boolean {
     const isMet = isDisplaced(job) || dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
       this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
     const obstacle = !isMet
       ? { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' }
       : (this.reservations.obstacleOf(job) ?? this.#limitOn(job, budgets));
-    if (obstacle) this.#obstacles.set(job.id, obstacle);
+    if (obstacle) obstacles.set(job.id, obstacle);
     return obstacle === undefined && ownReasonOf(job) === undefined;
   }
 
@@ -111,13 +138,9 @@ export class WaitingJobs {
     return isDisplaced(job) ? undefined : budgets.obstacleOf(job);
   }
 
-  /** @param started by array, its jobs that run or may start. @returns an entry for each partition in which it may start */
-  #waitingOf(
-    job: Job,
-    prospects: Prospects,
-    started: Map<number, number>,
-    allowances: Allowances,
-  ): WaitingJob[] {
+  /** @returns an entry for each partition in which it may start */
+  #waitingOf(job: Job, listing: Listing): WaitingJob[] {
+    const { prospects, started, allowances, branchLimits } = listing;
     const submission = this.table.submissionOf(job);
     const { array } = submission;
     const { user, project, firstIn } = this.deps.jobs.shares.payerOf(job, submission);
@@ -150,7 +173,7 @@ export class WaitingJobs {
       if (isDisplaced(job)) return { ...entry, count: 1, isDisplaced: true };
       const sliceCpus = request.isExclusive ? largestSliceCpus(prospects.slices, request) : 0;
       const demand = demandOf(job, submission, sliceCpus, partition.name);
-      const branch = this.#branchLimits!.check(entry, submission, demand);
+      const branch = branchLimits.check(entry, submission, demand);
       if (branch.obstacle) {
         obstacles.unshift(branch.obstacle);
         return [];
@@ -163,7 +186,7 @@ export class WaitingJobs {
       obstacles.unshift({ reason: taken.reason ?? 'JobArrayTaskLimit' });
       return [];
     });
-    if (entries.length === 0) this.#obstacles.set(job.id, obstacles[0]!);
+    if (entries.length === 0) listing.obstacles.set(job.id, obstacles[0]!);
     else if (array && !isDisplaced(job))
       started.set(
         job.submission,
