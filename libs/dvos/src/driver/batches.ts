@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 /** About 10 ms of work on jobs. */
 export const BATCH_SIZE = 1_000;
 /** No further step begins after this time in one turn. */
-const TURN_MS = 5;
+const TURN_MS = 10;
 
 /** Work that may be interrupted wherever it yields. */
 export type Steps<T> = Generator<void, T>;
