@@ -57,8 +57,8 @@ export class AgentDrvm {
     }
   }
 
-  static linux(nodes: number): Promise<AgentDrvm> {
-    return AgentDrvm.start(nodes, { dvos: 'linux', linux: linuxSpec(1) });
+  static linux(nodes: number, more = {}): Promise<AgentDrvm> {
+    return AgentDrvm.start(nodes, { dvos: 'linux', linux: { ...linuxSpec(1), ...more } });
   }
 
   /** It has one guest on node1, which may still be booting, and which has remote memory on the other nodes. */
@@ -80,8 +80,9 @@ export class AgentDrvm {
   }
 
   /** Stops and starts its containers, which resumes a suspended DRVM. */
-  async restart(): Promise<void> {
+  async restart(whileStopped = () => {}): Promise<void> {
     await this.#stopContainers();
+    whileStopped();
     await this.#startContainers();
   }
 
