@@ -18,7 +18,7 @@ export function ownTurn(): Promise<void> {
 }
 
 /**
- * Calls `work` for one batch of the items in each turn of the event loop. The first call is synchronous.
+ * Calls `work` for each batch of the items. The first call is synchronous, and only further batches take further turns of the event loop.
  * @param signal no further batch follows its abort
  */
 export async function forEachBatch<T>(
@@ -26,9 +26,12 @@ export async function forEachBatch<T>(
   work: (batch: T[]) => void,
   signal?: AbortSignal,
 ): Promise<void> {
+  let untilMs = performance.now() + TURN_MS;
   for (let at = 0; at < items.length && !signal?.aborted; at += BATCH_SIZE) {
     work(items.slice(at, at + BATCH_SIZE));
-    if (items.length > BATCH_SIZE) await ownTurn();
+    if (items.length <= BATCH_SIZE || performance.now() < untilMs) continue;
+    await ownTurn();
+    untilMs = performance.now() + TURN_MS;
   }
 }
 

@@ -20,7 +20,7 @@ const MOVE_COST = capabilitiesOf('linux').migration!.cost;
 /** Views that were made in the turns before a decision, so that the decision makes only those of the jobs that have changed. */
 export interface PreparedViews {
   readonly areMovesHeld: boolean;
-  readonly byJob: Map<Job, { view: RunningJob; tasks: (Task | undefined)[] }>;
+  readonly byJob: Map<Job, { view: RunningJob & { leftMs: number }; tasks: (Task | undefined)[] }>;
 }
 
 export class RunningJobs {
@@ -59,9 +59,10 @@ export class RunningJobs {
       .filter(isRunning)
       .map((job) => {
         const known = job.state === 'RUNNING' && !loans.has(job.id) && byJob?.get(job);
-        return known && this.#areAtRest(known.tasks, known.view)
-          ? Object.assign(known.view, { leftMs: this.#leftMsOf(job) })
-          : this.#viewOf(job, loans.get(job.id), rules, areMovesHeld);
+        if (!known || !this.#areAtRest(known.tasks, known.view))
+          return this.#viewOf(job, loans.get(job.id), rules, areMovesHeld);
+        known.view.leftMs = this.#leftMsOf(job);
+        return known.view;
       });
   }
 

@@ -184,17 +184,7 @@ export class Scheduling {
     deps.jobs.isContended = Boolean(first);
     this.reservedIds = reservations.map(({ id }) => id);
     for (const id of this.reservedIds) this.#noteReserved(table.find(id)!);
-    const oversized = active.filter(
-      ({ id, state }) => state === 'PENDING' && this.#obstacles.get(id)?.lacksResources,
-    );
-    this.counts = {
-      active: active.reduce(
-        (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)!) ? countOf(job) : 0),
-        0,
-      ),
-      waiting:
-        countWaiting(state.waiting) + oversized.reduce((sum, job) => sum + countOf(job), 0) - starts.length,
-    };
+    this.counts = this.#countsOf(active, countWaiting(state.waiting) - starts.length);
     // The scheduler has not seen the starts on loans, which draw on the same quotas.
     const ledger = new QuotaLedger();
     for (const { id, parts, partition } of [...borrowed, ...starts].filter(({ quotas }) =>
@@ -239,6 +229,17 @@ export class Scheduling {
       return parts ? { id, parts, partition, quotas } : [];
     });
     return { state: { ...all, waiting: all.waiting.filter((job) => !hasLoan(job)) }, borrowed };
+  }
+
+  /** @param waiting the jobs that the scheduler has seen and not started */
+  #countsOf(active: readonly Job[], waiting: number): JobCounts {
+    const counts = { active: 0, waiting };
+    for (const job of active) {
+      const isWaiting = !isRunning(job);
+      if (!isWaiting || !STUCK.includes(this.reasonOf(job)!)) counts.active += countOf(job);
+      if (isWaiting && this.#obstacles.get(job.id)?.lacksResources) counts.waiting += countOf(job);
+    }
+    return counts;
   }
 
   #noteReserved(job: Job): void {
