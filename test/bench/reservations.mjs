@@ -1,13 +1,15 @@
 // CPU hours left idle before weekly reservations in a simulated month, against backfill that cannot move or save jobs.
-// The scheduler and its bookings are the real ones, and see all waiting jobs. The pool writes and reads one job at a time.
-import { POOL_MIB_PER_SECOND } from '@drvs/contracts';
+// The scheduler and its bookings are the real ones, and see all waiting jobs. Saves, restores and moves take turns, one job at a time.
+import { capabilitiesOf, POOL_MIB_PER_SECOND } from '@drvs/contracts';
 import { Bookings, occurrencesOf, scheduleAround } from '@drvs/policy';
 import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 
 const { randomFrom } = await source('libs/policy/src/plan/seed.ts');
 const { normal } = await source('libs/policy/src/simulation/job-model.ts');
+const { MOVE_COOL_DOWN_MS } = await source('libs/dvos/src/linux/jobs/scheduling/running-jobs.ts');
 
+const MOVE_COST = capabilitiesOf('linux').migration.cost;
 const SEEDS = [101, 102, 103];
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -37,7 +39,7 @@ const REQUESTS = [1, 2, 4, 8, 16].map((cpus) => ({
 }));
 
 /** Runs of two hours at the median, with limits of one to five times that, which use a quarter to all of their memory. */
-function newJob(id, random, canMove) {
+function newJob(id, random, canSave) {
   const request = REQUESTS[Math.floor(random() ** 2 * REQUESTS.length)];
   const workMs = Math.min(MAX_LIMIT_MS, 2 * HOUR_MS * Math.exp(1.2 * normal(random)));
   return {
@@ -48,7 +50,7 @@ function newJob(id, random, canMove) {
     workMs,
     limitMs: Math.min(MAX_LIMIT_MS, Math.ceil((workMs * (1 + 4 * random())) / HOUR_MS) * HOUR_MS),
     saveMiB: request.cpusPerRank * request.memoryPerCpuMiB * (0.25 + 0.75 * random()),
-    canYield: random() >= UNSAVABLE_SHARE && canMove,
+    canYield: random() >= UNSAVABLE_SHARE && canSave,
     reluctance: 1,
   };
 }
@@ -66,17 +68,31 @@ const bookingsAt = (now) =>
       })),
   );
 
-/** @returns the CPU hours of reserved nodes that no job worked in, within the longest time limit before each start,
- * and those that other jobs still held after a start */
-function simulate(seed, { canMove, hasReservations = true }) {
+/** Undefined for a job that cannot move now. */
+function pauseMsOf({ canYield, isLeaving, pausedUntil, movedAt, saveMiB }, now) {
+  const mayMove = canYield && !isLeaving && !(now < pausedUntil) && !(now < movedAt + MOVE_COOL_DOWN_MS);
+  return mayMove ? MOVE_COST.pauseMsFixed + MOVE_COST.pauseMsPerMiB * saveMiB : undefined;
+}
+
+/**
+ * As on a primary, a moving job holds its room on both nodes, and until all moves end no job starts where they make room.
+ * @returns the CPU hours of reserved nodes that no job worked in, within the longest time limit before each start,
+ * and those that other jobs still held after a start
+ */
+function simulate(seed, { canSave = false, mayMove = false, hasReservations = true }) {
   const random = randomFrom(seed);
   const jobs = new Map();
   let [nextId, poolFreeAt, idleMs, lateMs, hasChanged] = [1, 0, 0, 0, true];
-  const occupyPool = (job, now) => {
-    poolFreeAt = Math.max(now, poolFreeAt) + (1_000 * job.saveMiB) / POOL_MIB_PER_SECOND;
+  let claim;
+  const occupyPool = (job, now, lengthMs = (1_000 * job.saveMiB) / POOL_MIB_PER_SECOND) => {
+    poolFreeAt = Math.max(now, poolFreeAt) + lengthMs;
     job.pausedUntil = poolFreeAt;
   };
   for (let now = BEGIN; now < END; now += MINUTE_MS) {
+    if (claim?.until <= now) {
+      for (const job of claim.moving) job.parts = job.parts?.slice(-1);
+      [claim, hasChanged] = [undefined, true];
+    }
     for (const job of jobs.values()) {
       if (job.workMs <= 0) hasChanged = jobs.delete(job.id);
       if (!job.isLeaving || job.pausedUntil > now) continue;
@@ -85,18 +101,30 @@ function simulate(seed, { canMove, hasReservations = true }) {
     }
     const fresh = jobs.values().filter(({ parts, isDisplaced }) => !parts && !isDisplaced);
     for (let count = fresh.toArray().length; count < BACKLOG; count++, nextId++)
-      jobs.set(nextId, newJob(nextId, random, canMove));
+      jobs.set(nextId, newJob(nextId, random, canSave));
     const all = bookingsAt(now);
     if (hasChanged || all.some(({ startsInMs }) => startsInMs < 2 * HOUR_MS) || now % HOUR_MS === 0) {
       const { running = [], waiting = [] } = Object.groupBy(jobs.values(), ({ parts }) =>
         parts ? 'running' : 'waiting',
       );
-      for (const job of running) job.leftMs = job.limitMs;
+      for (const job of running) {
+        job.leftMs = job.limitMs;
+        job.parts[0].pauseMs = pauseMsOf(job, now);
+      }
       const bookings = new Bookings(hasReservations ? all : [], NODES, running, (id) => jobs.get(id));
-      for (const { id, parts } of scheduleAround(
-        { nodes: NODES, running, waiting, usage: new Map() },
+      const nodes = NODES.filter(({ node }) => !claim?.closed.includes(node));
+      const { starts, moves, movesFor } = scheduleAround(
+        { nodes, running, waiting, usage: new Map(), mayMove: mayMove && !claim },
         bookings,
-      ).starts) {
+      );
+      for (const { id, to, pauseMs } of moves) {
+        const job = jobs.get(id);
+        Object.assign(job, { parts: [job.parts[0], { ...job.parts[0], node: to }], movedAt: now });
+        occupyPool(job, now, pauseMs);
+      }
+      if (movesFor)
+        claim = { closed: movesFor, moving: moves.map(({ id }) => jobs.get(id)), until: poolFreeAt };
+      for (const { id, parts } of starts) {
         if (jobs.get(id).isDisplaced) occupyPool(jobs.get(id), now);
         Object.assign(jobs.get(id), { parts, isDisplaced: false });
       }
@@ -125,24 +153,26 @@ function simulate(seed, { canMove, hasReservations = true }) {
   return { idle: idleMs / HOUR_MS, late: lateMs / HOUR_MS };
 }
 
-const rounds = [{ canMove: true }, { canMove: false }, { hasReservations: false }].map((options) =>
-  SEEDS.map((seed) => simulate(seed, options)),
-);
-const [ours, peers, usual] = rounds.map((each) => each.map(({ idle }) => idle));
-const beyondUsual = (hours) => hours.map((each, round) => each - usual[round]);
-const row = { unit: 'CPU hours', peer: 'backfill that cannot move jobs' };
+const idleOf = (options) => SEEDS.map((seed) => simulate(seed, options).idle);
+const ours = SEEDS.map((seed) => simulate(seed, { canSave: true, mayMove: true }));
+const row = { unit: 'CPU hours', peer: 'backfill that cannot move jobs', peers: idleOf({}) };
 const report = new Report();
 report.add({
   ...row,
-  name: 'idle because of weekly reservations in a simulated month',
-  ours: beyondUsual(ours),
-  peers: beyondUsual(peers),
+  name: 'idle before weekly reservations in a simulated month',
+  ours: ours.map(({ idle }) => idle),
   wanted: { most: 0.3 },
 });
-report.add({ ...row, name: 'the same with what is idle then in any case', ours, peers });
+report.add({ ...row, name: 'the same if no job is moved to make room', ours: idleOf({ canSave: true }) });
+report.add({
+  name: 'idle in those hours of a month without reservations',
+  ...row,
+  ours: idleOf({ canSave: true, mayMove: true, hasReservations: false }),
+  peers: idleOf({ hasReservations: false }),
+});
 report.add({
   name: 'reserved CPU hours that other jobs still held',
   unit: 'CPU hours',
-  ours: rounds[0].map(({ late }) => late),
+  ours: ours.map(({ late }) => late),
 });
 report.end();

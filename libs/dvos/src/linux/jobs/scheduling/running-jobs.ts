@@ -14,7 +14,7 @@ import type { NodeRules } from './node-rules.js';
 import type { Preemption } from './preemption.js';
 
 /** A task is moved for another job at most this often. */
-const MOVE_COOL_DOWN_MS = 600_000;
+export const MOVE_COOL_DOWN_MS = 600_000;
 const MOVE_COST = capabilitiesOf('linux').migration!.cost;
 
 /** Views that were made in the turns before a decision, so that the decision makes only those of the jobs that have changed. */
