@@ -1,8 +1,10 @@
 // The job history, between a real primary with mock slices and the real API. A fake agent carries their calls and events.
 import { readdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import * as fc from 'fast-check';
 import { JobCollector } from '../../apps/api/src/drvms/job-history/job-collector.js';
 import { RetentionService } from '../../apps/api/src/platform/retention/retention.service.js';
+import { parseJobName } from '../../libs/dvos/src/linux/jobs/records/job-table.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
@@ -206,6 +208,50 @@ test('an element that is requeued from a cancelled range is stored apart from th
   finish(slices, Object.assign(element, { restarts: 1 }));
   await collect();
   expect(await stored('range')).toEqual([`${id}_1 COMPLETED`, `${id}_[2-5] CANCELLED`]);
+});
+
+test('each element has one entry and is counted once, after any order of cancels, requeues, runs and failovers', async () => {
+  const all = [1, 2, 3, 4, 5];
+  const steps = fc.array(
+    fc.tuple(
+      fc.constantFrom('scancel', 'scontrol requeue', 'scontrol requeue', 'run', 'failover'),
+      fc.subarray(all, { minLength: 1 }),
+      fc.boolean(),
+    ),
+    { minLength: 4, maxLength: 8 },
+  );
+  const counted = async () => (await sql('SELECT sum(jobs) FROM job_total'))[0].sum;
+  const ran = async (id: number, indexes: number[]) => {
+    for (const index of indexes)
+      for (const selection of table().select(`${id}_${index}`))
+        if (selection.job.state === 'PENDING') finish(slices, table().split(selection));
+  };
+  const play = async (sequence) => {
+    const before = await counted();
+    const { id } = await addArray('regrouped', all.length);
+    // The jobs are held, and so is each requeued one, so only `finish` ends them.
+    for (const [step, indexes, isCopied] of [['scancel', all, true], ...sequence, ['scancel', all, true]]) {
+      for (const job of table().membersOf(id)) job.isHeld = true;
+      if (step === 'failover') await slices.open();
+      else if (step === 'run') await ran(id, indexes);
+      else await runSlurm(slices, 'person0', `${step} ${id}_[${indexes}]`);
+      if (!isCopied) continue;
+      await collect();
+      const rows = await sql('SELECT job, count, record FROM job_history WHERE submission = $1', [id]);
+      const named = rows.map(({ job }) => parseJobName(job).indexes!);
+      expect(named.flat().sort()).toEqual(all);
+      expect(rows.map(({ record }) => JSON.parse(record).job.indexes)).toEqual(named);
+      expect(rows.map(({ count }) => count)).toEqual(named.map(({ length }) => length));
+      expect(await counted()).toBe(before + all.length);
+    }
+    const completed = await sql(
+      "SELECT element FROM job_history WHERE submission = $1 AND state = 'COMPLETED'",
+      [id],
+    );
+    for (const { state, indexes } of table().membersOf(id))
+      if (state === 'COMPLETED') expect(completed).toContainEqual({ element: indexes[0] });
+  };
+  await fc.assert(fc.asyncProperty(steps, play), { seed: 80, numRuns: 15, endOnFailure: true });
 });
 
 test('a restored database gets the primary’s jobs again', async () => {

@@ -43,7 +43,14 @@ export {
 export { jobsToPreempt } from './jobs/preempt-jobs.js';
 export { type Quota, QuotaLedger } from './jobs/quotas.js';
 export { nodeSetOf, type Schedule, scheduleJobs } from './jobs/schedule-jobs.js';
-export { expandHosts, formatHosts, parseDuration, parseMiB, splitList } from './jobs/slurm-notation.js';
+export {
+  expandHosts,
+  formatHosts,
+  formatIndexes,
+  parseDuration,
+  parseMiB,
+  splitList,
+} from './jobs/slurm-notation.js';
 export type { DrainMeasures } from './parking/park.js';
 export type { CandidateSet } from './placement/candidate-search.js';
 export { listCandidates, MAX_CANDIDATES } from './placement/candidates.js';

@@ -1,4 +1,4 @@
-/** Slurm's notations for lists of hosts, durations and sizes, which its commands and its configuration files share. */
+/** Slurm's notations for lists of hosts, indexes, durations and sizes, which its commands and its configuration files share. */
 
 const MAX_HOSTS = 10_000;
 const MAX_HOST_BRACKETS = 4;
@@ -75,4 +75,15 @@ export function parseMiB(text: string): number | null {
   const [, number, unit] = /^(\d{1,13})(?:([KMGT])i?B?)?$/i.exec(text) ?? [];
   const mib = Math.ceil(Number(number) * 1_024 ** ('KMGT'.indexOf(unit?.toUpperCase() ?? 'M') - 1));
   return mib < 2 ** 31 ? mib : null;
+}
+
+/** The indexes of an array, as `1-3,7`. */
+export function formatIndexes(descending: readonly number[]): string {
+  const ranges: string[] = [];
+  for (let position = descending.length - 1; position >= 0; position--) {
+    const first = descending[position];
+    while (descending[position - 1] === descending[position] + 1) position--;
+    ranges.push(first === descending[position] ? `${first}` : `${first}-${descending[position]}`);
+  }
+  return ranges.join(',');
 }

@@ -103,7 +103,7 @@ export class JobCollector extends RecurringService {
         options,
       );
       if (result.jobs.length === 0) return true;
-      await jobHistoryRepository.store(unrestricted, drvmId, result.jobs, result.receipt);
+      await this.database.system((tx) => jobHistoryRepository.store(tx, drvmId, result.jobs, result.receipt));
       stored = result.receipt;
     }
     return false;

@@ -3,6 +3,7 @@ import type { FinishedJob, HistoryKey, HistoryPage, HistoryQuery, PartitionLoad 
 import { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
+import { type Entry, indexesOf, type NewEntry, type Regrouping, regroup } from './array-entries.js';
 
 /** The upper bounds of the histogram of waits, in seconds. `job_total` stores positions in this list. */
 export const WAIT_BOUNDS = [10, 60, 300, 900, 3_600, 14_400, 43_200, 86_400, 259_200, 604_800];
@@ -61,13 +62,16 @@ const STORE = `WITH stored AS (
       SET ${listOf((column) => `${column} = EXCLUDED.${column}`)}
       WHERE EXCLUDED.record <> h.record AND (EXCLUDED.ended_at >= h.ended_at OR EXCLUDED.restarts > h.restarts)
         AND (EXCLUDED.started_at IS NOT NULL OR h.started_at IS NULL)
-    RETURNING xmax = 0 AS is_new, split_part(partition, ',', 1) AS partition, state, count, ended_at - submitted_at AS span,
+    RETURNING xmax = 0 AS is_new, submitted_at AS "submittedAt", submission, element,
+      split_part(partition, ',', 1) AS partition, state, count, ended_at - submitted_at AS span,
       CASE WHEN started_at IS NOT NULL THEN greatest(0, extract(epoch FROM started_at - submitted_at)::float8) END AS wait
   ), counted AS (
     INSERT INTO job_total AS t
     SELECT $1::uuid, partition, state, coalesce(width_bucket(wait, ARRAY[${WAIT_BOUNDS}]::float8[]), -1),
-      sum(count), coalesce(sum(wait), 0)
-    FROM stored WHERE is_new GROUP BY 2, 3, 4 ORDER BY 2, 3, 4
+      sum(count - coalesce(known, 0)), coalesce(sum(wait), 0)
+    FROM stored JOIN json_to_recordset($2::json) AS r ("submittedAt" timestamptz, submission int, element int, known int)
+      USING ("submittedAt", submission, element)
+    WHERE is_new AND count > coalesce(known, 0) GROUP BY 2, 3, 4 ORDER BY 2, 3, 4
     ON CONFLICT (drvm_id, partition, state, wait_bucket) DO UPDATE
       SET jobs = t.jobs + EXCLUDED.jobs, wait_seconds = t.wait_seconds + EXCLUDED.wait_seconds
   )
@@ -80,7 +84,7 @@ const STORE = `WITH stored AS (
 const storableText = (text: string): string =>
   text.slice(0, MAX_TEXT_LENGTH).replaceAll('\0', '').toWellFormed();
 
-function storable(job: FinishedJob): FinishedJob {
+function storable(job: NewEntry): NewEntry {
   const { id, name, user, personId, project, departmentId } = job;
   return {
     ...job,
@@ -91,6 +95,48 @@ function storable(job: FinishedJob): FinishedJob {
     project: project && storableText(project),
     departmentId: departmentId !== undefined && isId(departmentId) ? departmentId : undefined,
   };
+}
+
+/** The stored entries of several elements in the arrays of these jobs, and the single elements within each job's range. */
+async function overlapping(tx: Transaction, drvmId: string, jobs: readonly FinishedJob[]): Promise<Entry[]> {
+  const elements = jobs.filter(({ element }) => element >= 0);
+  if (elements.length === 0) return [];
+  const ranges = elements
+    .filter(({ count }) => count > 1)
+    .map((job) => ({ at: job.submittedAt, id: job.submission, first: job.element, last: indexesOf(job)[0] }));
+  const columns =
+    Prisma.raw(`job AS id, submission, element, count, restarts, to_json(submitted_at) AS "submittedAt",
+    to_json(started_at) AS "startedAt", to_json(ended_at) AS "endedAt"`);
+  return tx.$queryRaw<Entry[]>`
+    SELECT ${columns}, record FROM job_history
+    WHERE drvm_id = ${drvmId}::uuid AND count > 1 AND submission = ANY (${elements.map(({ submission }) => submission)}::int[])
+    UNION ALL
+    SELECT DISTINCT ON (submitted_at, submission, element) ${columns}, ''
+    FROM json_to_recordset(${JSON.stringify(ranges)}::json) AS r (at timestamptz, id int, first int, last int)
+      JOIN job_history ON drvm_id = ${drvmId}::uuid AND submitted_at = r.at AND submission = r.id
+        AND element BETWEEN r.first AND r.last AND count = 1`;
+}
+
+/** Shrinks each entry to its rest, or deletes it. The key of a rest is one of its own elements, so no other entry has it. */
+async function replace(tx: Transaction, drvmId: string, replaced: Regrouping['replaced']): Promise<void> {
+  const changes = replaced.map(({ entry, rest }) => ({
+    at: entry.submittedAt,
+    array_id: entry.submission,
+    former: entry.element,
+    ...(rest && {
+      job: storableText(rest.id),
+      element: rest.element,
+      count: rest.count,
+      record: rest.record,
+    }),
+  }));
+  const isChanged = Prisma.sql`h.drvm_id = ${drvmId}::uuid AND h.submitted_at = c.at AND h.submission = c.array_id AND h.element = c.former`;
+  await tx.$executeRaw`WITH c AS (
+      SELECT * FROM json_to_recordset(${JSON.stringify(changes)}::json)
+        AS r (at timestamptz, array_id int, former int, job text, element int, count int, record text)
+    ), deleted AS (DELETE FROM job_history h USING c WHERE ${isChanged} AND c.count IS NULL)
+    UPDATE job_history h SET job = c.job, element = c.element, count = c.count, record = c.record
+    FROM c WHERE ${isChanged} AND c.count IS NOT NULL`;
 }
 
 const PAGE_COLUMNS = Prisma.raw('submitted_at, submission, element, record');
@@ -161,8 +207,12 @@ export const jobHistoryRepository = {
     return queue;
   },
 
+  /** @param tx a transaction */
   async store(tx: Transaction, drvmId: string, jobs: FinishedJob[], receipt: string): Promise<void> {
-    await tx.$executeRawUnsafe(STORE, drvmId, JSON.stringify(jobs.map(storable)), receipt);
+    await tx.$executeRaw`SELECT pg_advisory_xact_lock(hashtext('drvs.job-history'), hashtext(${drvmId}))`;
+    const { added, replaced } = regroup(jobs, await overlapping(tx, drvmId, jobs));
+    if (replaced.length > 0) await replace(tx, drvmId, replaced);
+    await tx.$executeRawUnsafe(STORE, drvmId, JSON.stringify(added.map(storable)), receipt);
   },
 
   async setLoads(tx: Transaction, drvmId: string, partitions: readonly PartitionLoad[]): Promise<void> {

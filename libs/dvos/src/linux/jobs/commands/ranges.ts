@@ -2,7 +2,7 @@
 import { expandHosts } from '@drvs/policy';
 import { JobError } from '../job-error.js';
 
-export { formatHosts, splitList } from '@drvs/policy';
+export { formatHosts, formatIndexes, splitList } from '@drvs/policy';
 
 export const MAX_ARRAY_JOBS = 100_000;
 export const MAX_ARRAY_INDEX = 4_000_000;
@@ -18,16 +18,6 @@ export function parseIndexes(text: string): number[] | null {
       if (indexes.push(index) > MAX_ARRAY_JOBS) return null;
   }
   return indexes.sort((a, b) => b - a).filter((index, position) => index !== indexes[position - 1]);
-}
-
-export function formatIndexes(descending: readonly number[]): string {
-  const ranges: string[] = [];
-  for (let position = descending.length - 1; position >= 0; position--) {
-    const first = descending[position]!;
-    while (descending[position - 1] === descending[position]! + 1) position--;
-    ranges.push(first === descending[position] ? `${first}` : `${first}-${descending[position]}`);
-  }
-  return ranges.join(',');
 }
 
 /** @throws JobError */
