@@ -78,6 +78,7 @@ export { planWake } from './power/wake.js';
 export { type ExpectedHour, expectedDemand, mostWithin } from './power/week-forecast.js';
 export * from './reallocate/lending.js';
 export { planReallocation } from './reallocate/reallocate.js';
+export type { Outlook } from './reservations/booking-timeline.js';
 export { type Booking, Bookings, type JobTerms, SAVE_MARGIN_MS } from './reservations/bookings.js';
 export { type Layout, layOut, type NodeSize, type Piece, type RoomRequest } from './reservations/lay-out.js';
 export {

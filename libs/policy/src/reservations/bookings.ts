@@ -15,7 +15,7 @@ import { type NodeAmounts, type NodeOffer, occupyRoom, type Room } from '../jobs
 /** The last save should end this long before the start. */
 export const SAVE_MARGIN_MS = 120_000;
 /** A job is not started to be saved sooner than this. */
-const MIN_RUN_MS = 600_000;
+export const MIN_RUN_MS = 600_000;
 /** No job leaves earlier than this before a start, which also bounds the work of a pass. */
 const MAX_LEAD_MS = 86_400_000;
 /** What a save takes of the pool's time besides writing memory. */

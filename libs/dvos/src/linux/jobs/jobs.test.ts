@@ -742,6 +742,17 @@ describe('with a reservation', () => {
     await reaches(second, 'RUNNING');
   });
 
+  test('the expected starts allow for it, and for the turns of its own jobs', async () => {
+    reserve(30);
+    const outside = await submit(2, { user: 'beto' }, { limitSeconds: 3_600 });
+    const own = { ...inDemo, limitSeconds: 1_200 };
+    const [first, second] = [await submit(2, {}, own), await submit(2, {}, own)];
+    await waits(second, 'Reservation');
+    const minutesAfterStart = (job: Job): number =>
+      (Date.parse(rowOf(job).expectedStartAt!) - Date.parse(`${linux.reservations[0].start}Z`)) / 60_000;
+    expect([first, second, outside].map(minutesAfterStart)).toEqual([0, 20, 60]);
+  });
+
   test('the waiting jobs of a weekly one wait for the next week', async () => {
     reserve(-61, { weekly: true });
     await waits(await submit(1, {}, inDemo), 'Reservation');

@@ -10,12 +10,14 @@ import {
   scheduleAround,
   scheduleJobs,
   stateOutside,
+  type WaitingJob,
 } from '@drvs/policy';
 import type { Evictions } from '../drain/evictions.js';
 import type { JobSaves } from '../drain/job-save.js';
 import type { JobDeps } from '../job-deps.js';
 import { setDetail } from '../records/job-detail.js';
 import {
+  countOf,
   elapsedMsOf,
   holdForOwner,
   isRunning,
@@ -27,8 +29,10 @@ import {
 } from '../records/job-record.js';
 import { allTasksOf, heldPartsOf } from '../running/job-tasks.js';
 import type { CapacityDeps, JobSlice } from '../scheduling/capacity.js';
+import type { ForecastInput } from '../scheduling/forecast.js';
 import type { Obstacle } from '../scheduling/obstacle.js';
-import { policyOf } from '../scheduling/partitions.js';
+import { policyOf, rankOf } from '../scheduling/partitions.js';
+import type { Prospects } from '../scheduling/prospects.js';
 import { mayUse } from './reservation-access.js';
 import {
   bookableOf,
@@ -89,7 +93,7 @@ export class Reservations {
     return reservation && !isActive(reservation) ? comingOccurrencesOf(reservation)[0]?.startsAt : undefined;
   }
 
-  /** The queue of the other jobs, for forecasts and preemption. In it, the jobs of an active reservation belong to nobody. */
+  /** The queue of the other jobs, for preemption. In it, the jobs of an active reservation belong to nobody. */
   outside(state: QueueState): QueueState {
     const bookings = this.#bookings;
     if (bookings === undefined) return state;
@@ -102,11 +106,43 @@ export class Reservations {
     };
   }
 
+  /**
+   * The input of a forecast. What the slices have lent to a class counts as theirs and as booked, since they get it back at its end.
+   * @param early the jobs that wait for their reservation, which `state` lacks
+   */
+  foresee(state: QueueState, early: readonly Job[], prospects: Prospects, now: number): ForecastInput {
+    const { jobs, saves, evictions } = this.deps;
+    const { slices } = prospects;
+    const lent = new Map(slices.map(({ toClasses }) => [toClasses.node, toClasses]));
+    const nodes = state.nodes.map((node) => ({
+      ...node,
+      cpus: node.cpus + (lent.get(node.node)?.cpus ?? 0),
+      memoryMiB: node.memoryMiB + (lent.get(node.node)?.memoryMiB ?? 0),
+    }));
+    const hasGpuNodes = includeGpuNodes(this.#bookingsOn(slices, now), slices);
+    const terms = new Map<number, JobTerms>();
+    const waiting = [...state.waiting, ...early.flatMap((job) => this.#inItsReservation(job, prospects))];
+    return {
+      state: { ...state, nodes, waiting },
+      outlook: {
+        nodes: slices.map(bookableOf),
+        bookingsAfter: (elapsedMs) =>
+          this.#bookingsOn(slices, now + elapsedMs).map((booking) => ({ ...booking, lent: [] })),
+        termsOf: (id) => terms.getOrInsertComputed(id, () => this.#termsOf(id, hasGpuNodes, true)),
+        canLeave: (id) => {
+          const job = jobs.table.find(id);
+          if (job === undefined || !isRunning(job)) return true;
+          const isTied = saves.obstacleOf(job) ?? evictions.failureOf(job);
+          return !isTied || (terms.get(id)?.canYield ?? false);
+        },
+      },
+    };
+  }
+
   /** One pass. `clearRooms` follows it. */
   schedule(state: QueueState, slices: readonly JobSlice[]): BookedSchedule {
     const all = this.#bookingsOn(slices);
-    const withGpus = new Set(slices.flatMap(({ size }) => (size.gpus > 0 ? size.node : [])));
-    const hasGpuNodes = all.some(({ parts }) => parts.some(({ node }) => withGpus.has(node)));
+    const hasGpuNodes = includeGpuNodes(all, slices);
     const terms = new Map<number, JobTerms>();
     const termsOf = (id: number): JobTerms =>
       terms.getOrInsertComputed(id, () => this.#termsOf(id, hasGpuNodes));
@@ -197,8 +233,25 @@ export class Reservations {
     this.deps.jobs.table.saveLater(job);
   }
 
-  #bookingsOn(slices: readonly JobSlice[]): Booking[] {
-    const now = Date.now();
+  /** A job that waits for its reservation, as the scheduler will see it then. The limits of its person are left out. */
+  #inItsReservation(job: Job, prospects: Prospects): WaitingJob[] {
+    const { deps } = this;
+    const submission = deps.jobs.table.submissionOf(job);
+    const reservation = reservationNamed(deps, job.reservation ?? '');
+    if (!reservation || isActive(reservation) || !mayUse(deps, reservation, submission)) return [];
+    const count = Math.min(countOf(job), submission.array?.maxRunning || Number.POSITIVE_INFINITY);
+    const own = { ...deps.jobs.shares.payerOf(job, submission), id: job.id, count, limitMs: leftMsOf(job) };
+    const quotas = [{ key: `job ${job.id}`, need: 1, left: count }];
+    return prospects
+      .of(job, submission)
+      .flatMap(({ request, partition }) =>
+        request && partition
+          ? { ...own, request, quotas, priority: rankOf(policyOf(deps), partition, submission, job) }
+          : [],
+      );
+  }
+
+  #bookingsOn(slices: readonly JobSlice[], now = Date.now()): Booking[] {
     return reservationsOf(this.deps).flatMap((reservation) => {
       const parts = roomsOf(reservation, slices);
       const lent = reservation.course === undefined ? [] : slices.map(({ toClasses }) => toClasses);
@@ -219,14 +272,17 @@ export class Reservations {
     return canYieldRoom(job, submission) && job.run!.startedAt >= since;
   }
 
-  /** @param hasGpuNodes an exclusive job may then get GPUs that it has not asked for */
-  #termsOf(id: number, hasGpuNodes: boolean): JobTerms {
+  /**
+   * @param hasGpuNodes an exclusive job may then get GPUs that it has not asked for
+   * @param isForeseen a waiting job gets the terms that it will have when it runs
+   */
+  #termsOf(id: number, hasGpuNodes: boolean, isForeseen = false): JobTerms {
     const { deps } = this;
     const job = deps.jobs.table.find(id);
     if (job === undefined) return { canYield: false, saveMiB: 0, reluctance: 0 };
     const submission = deps.jobs.table.submissionOf(job);
     const canYield = canYieldRoom(job, submission, hasGpuNodes && submission.request.isExclusive);
-    if (!isRunning(job)) {
+    if (!isRunning(job) && !isForeseen) {
       const own = job.reservation === undefined ? undefined : reservationNamed(deps, job.reservation);
       return {
         reservation: own && isActive(own) ? own.name : undefined,
@@ -247,6 +303,11 @@ export class Reservations {
     if (evictions.isLeaving(job)) return RELUCTANCE.leaving;
     return canYield ? RELUCTANCE.savable : RELUCTANCE.doubtful;
   }
+}
+
+function includeGpuNodes(bookings: readonly Booking[], slices: readonly JobSlice[]): boolean {
+  const withGpus = new Set(slices.flatMap(({ size }) => (size.gpus > 0 ? size.node : [])));
+  return bookings.some(({ parts }) => parts.some(({ node }) => withGpus.has(node)));
 }
 
 /**

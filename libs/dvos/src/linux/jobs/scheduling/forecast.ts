@@ -1,6 +1,6 @@
 /** When the waiting jobs are expected to start. A long queue takes seconds to simulate, so readers get the last result meanwhile. */
 import { Deadline } from '@drvs/drvmm-core/async';
-import { expectedWaits, type QueueState } from '@drvs/policy';
+import { expectedWaits, type Outlook, type QueueState } from '@drvs/policy';
 import { ownTurn } from '../../../driver/batches.js';
 import { logFailure } from '../../../driver/log-failure.js';
 
@@ -9,6 +9,11 @@ const REST_FACTOR = 4;
 /** Jobs times simulated passes: about 10 ms. */
 const WORK_PER_TURN = 10_000;
 
+export interface ForecastInput {
+  readonly state: QueueState;
+  readonly outlook?: Outlook;
+}
+
 export class Forecast {
   #last = { at: 0, waits: new Map<number, number>() as ReadonlyMap<number, number> };
   #isOutdated = true;
@@ -16,7 +21,7 @@ export class Forecast {
   #simulation = Promise.resolve();
 
   constructor(
-    private readonly state: () => QueueState,
+    private readonly inputAt: (now: number) => ForecastInput,
     private readonly signal: AbortSignal,
   ) {}
 
@@ -42,12 +47,14 @@ export class Forecast {
   }
 
   async #simulate(): Promise<void> {
-    const [state, at] = [this.state(), Date.now()];
+    const at = Date.now();
+    const { state, outlook } = this.inputAt(at);
+    const bookedRooms = outlook?.bookingsAfter(0).flatMap(({ parts }) => parts).length ?? 0;
     let [waits, work, turns] = [this.#last.waits, 0, 0];
     this.#rest = new Deadline(Number.POSITIVE_INFINITY);
     try {
-      for (waits of expectedWaits(state)) {
-        work += state.running.length + state.waiting.length;
+      for (waits of expectedWaits(state, outlook)) {
+        work += state.running.length + state.waiting.length + bookedRooms;
         if (work < WORK_PER_TURN) continue;
         [work, turns] = [0, turns + 1];
         await ownTurn();

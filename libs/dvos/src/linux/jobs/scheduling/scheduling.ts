@@ -22,10 +22,11 @@ import { storedDetailOf } from '../records/job-detail.js';
 import { countOf, isDisplaced, isRunning, isSaved, isStopped, type Job } from '../records/job-record.js';
 import type { JobTable } from '../records/job-table.js';
 import { type ReservationDeps, Reservations } from '../reservations/reservations.js';
+import { reservationsOf } from '../reservations/reserved-rooms.js';
 import { checkStart, type StartDeps, startJob } from '../running/job-start.js';
 import { heldPartsOf } from '../running/job-tasks.js';
 import type { Runs } from '../running/runs.js';
-import { Forecast } from './forecast.js';
+import { Forecast, type ForecastInput } from './forecast.js';
 import { NodeRules } from './node-rules.js';
 import type { Obstacle } from './obstacle.js';
 import { Preemption } from './preemption.js';
@@ -100,7 +101,7 @@ export class Scheduling {
     this.#failures = new StartFailures(table);
     this.claims = new RoomClaims(deps);
     this.preemption = new Preemption(deps);
-    this.forecast = new Forecast(() => this.advanceReservations.outside(this.recentState()), deps.signal);
+    this.forecast = new Forecast((now) => this.#forecastInput(now), deps.signal);
     this.advanceReservations = new Reservations(deps);
     this.#runningJobs = new RunningJobs(deps, this.claims, this.preemption);
     this.#waitingJobs = new WaitingJobs(deps, table, this.advanceReservations);
@@ -131,7 +132,7 @@ export class Scheduling {
   expectedStartOf(job: Job): number | undefined {
     if (job.state !== 'PENDING' || job.isHeld) return undefined;
     if (ownReasonOf(job)) return job.notBefore;
-    return this.advanceReservations.startOf(job) ?? this.forecast.startOf(job.id);
+    return this.forecast.startOf(job.id) ?? this.advanceReservations.startOf(job);
   }
 
   /** The scheduler's input as it is now. */
@@ -240,6 +241,13 @@ export class Scheduling {
       if (isWaiting && this.#obstacles.get(job.id)?.lacksResources) counts.waiting += countOf(job);
     }
     return counts;
+  }
+
+  #forecastInput(now: number): ForecastInput {
+    const state = this.recentState();
+    if (reservationsOf(this.deps).length === 0) return { state };
+    const early = this.table.active().filter((job) => this.reasonOf(job) === 'Reservation');
+    return this.advanceReservations.foresee(state, early, new Prospects(this.deps, this.#failures), now);
   }
 
   #noteReserved(job: Job): void {
