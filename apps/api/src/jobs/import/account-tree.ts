@@ -19,6 +19,9 @@ export interface Account extends Association {
   /** Itself and the accounts above it, without the root. */
   readonly path: readonly string[];
   readonly users: Association[];
+  /** Its users who have an account of their own below it (personal-accounts.ts). `users` lacks them. */
+  readonly personalUsers?: readonly Association[];
+  readonly isPersonal?: boolean;
 }
 
 /** @returns parents before their children, beginning with the root; none without a dump. @throws DrvsError InvalidInput */

@@ -16,8 +16,9 @@ const ACCESS = {
     'In DRVS this is closed or limited to some projects or QOS, and the files do not say so. An import lifts no such restriction.',
   parentDenied:
     "DRVS admits a project with all projects below it, so an account's own users lose access where one of its subaccounts has none.",
-  perUser:
-    'DRVS grants partitions and QOS to whole projects. This user gets what the project gets, which may be more or less.',
+  perUser: 'DRVS grants partitions and QOS to whole projects, and this user gets fewer than in Slurm.',
+  needsPartitions:
+    'The files define no partition, so this user is not bound to one. Import slurm.conf together with the dump.',
   barredUser: 'This user may run no jobs in the account, and is not added to its project.',
   administrator:
     'An import grants no rights on the DRVM. Share it with `manage` if this user is to manage its queue.',

@@ -114,7 +114,9 @@ function projectsOf(
     [name, ...path].some((each) => names.has(each));
   const isOpen = (account: Account): boolean =>
     !isIn(account, denied) &&
-    (account.users.length === 0 || account.users.some((user) => mayUse(source, user, entry.name)));
+    Map.groupBy(account.users, ({ name }) => name)
+      .values()
+      .every((own) => own.some((user) => mayUse(source, user, entry.name)));
   const projects = accounts.every(isOpen)
     ? allow && [...allowed]
     : projectsAllowed(source, accounts, (account) => isOpen(account) && (!allow || isIn(account, allowed)));
@@ -127,19 +129,22 @@ function projectsOf(
 const mayUse = (source: Source, { entry }: Association, partition: string): boolean =>
   [partition.toLowerCase(), ''].includes(source.peek(entry, 'partition')?.value?.toLowerCase() ?? '');
 
-/** Lists the users who are bound to partitions in Slurm, and whose project may use others. */
+/** Lists the users who are bound to partitions in Slurm, and whose project may use fewer. */
 function checkPartitionsOfUsers(
   { source, accounts }: PartitionContext,
   partitions: readonly Partition[],
 ): void {
   for (const { users, path } of accounts) {
-    const open = partitions.filter(({ projects }) => projects?.some((name) => path.includes(name)) ?? true);
+    const isOpen = ({ projects }: Partition): boolean =>
+      projects?.some((name) => path.includes(name)) ?? true;
     for (const own of Map.groupBy(users, ({ name }) => name).values()) {
-      const isExact =
-        partitions.length > 0 && open.every(({ name }) => own.some((user) => mayUse(source, user, name)));
+      const isExact = partitions.every(
+        (each) => isOpen(each) === own.some((user) => mayUse(source, user, each.name)),
+      );
       for (const { entry } of own) {
         const setting = source.take(entry, 'partition');
-        if (!isExact) source.omit(setting, 'perUser');
+        if (partitions.length === 0) source.omit(setting, 'needsPartitions');
+        else if (!isExact) source.omit(setting, 'perUser');
       }
     }
   }

@@ -2,8 +2,9 @@
 import type { QueuePolicy } from '@drvs/contracts';
 import type { Account, Association } from './account-tree.js';
 import type { Entry } from './entry.js';
+import { JOB_LIMITS } from './personal-accounts.js';
 import type { Source } from './source.js';
-import { count, minutes, namesIn, upTo } from './values.js';
+import { count, least, minutes, namesIn, upTo } from './values.js';
 
 /** A project with its people by name. */
 export interface NamedProject {
@@ -22,7 +23,6 @@ export interface NamedProject {
 const amount = upTo(1_000_000_000);
 /** A dump has this number for `Fairshare=parent`. */
 const SHARES_OF_PARENT = /^(parent|2147483647)$/i;
-const JOB_LIMITS = ['maxjobs', 'maxsubmitjobs', 'grpjobs', 'grpsubmitjobs'];
 
 /** @param userOf the user of DRVS for a name in Slurm */
 export function mapProjects(
@@ -39,16 +39,26 @@ export function mapProjects(
   const usersOf = (names: readonly string[]): string[] => [
     ...new Set(names.flatMap((name) => userOf(name) ?? [])),
   ];
-  return accounts.slice(1).map(({ name, entry, path, users }) => ({
+  return accounts.slice(1).map(({ name, entry, path, users, personalUsers = [], isPersonal }) => ({
     name,
     parent: path[1],
-    shares: sharesOf(source, entry!),
+    shares: sharesOf(source, entry),
     maxCpus: source.value(entry, 'grptres=cpu', amount),
     maxGpus: source.value(entry, 'grptres=gres/gpu', amount),
-    maxRunningJobs: zeroLimitOf(source, entry) ? 0 : source.value(entry, 'grpjobs', amount),
-    cpuHours: hoursOf(source, entry!, 'grptresmins=cpu'),
-    gpuHours: hoursOf(source, entry!, 'grptresmins=gres/gpu'),
-    members: usersOf(users.filter((user) => !isBarred(source, user)).map((user) => user.name)),
+    maxRunningJobs: zeroLimitOf(source, entry)
+      ? 0
+      : least(
+          source.value(entry, 'grpjobs', amount),
+          isPersonal ? source.value(entry, 'maxjobs', count) : undefined,
+        ),
+    cpuHours: hoursOf(source, entry, 'grptresmins=cpu'),
+    gpuHours: hoursOf(source, entry, 'grptresmins=gres/gpu'),
+    // A barred user's own project runs no job, and keeps them from submitting without a project.
+    members: usersOf(
+      [...users, ...personalUsers]
+        .filter((user) => (isPersonal && entry) || !isBarred(source, user))
+        .map((user) => user.name),
+    ),
     coordinators: usersOf(coordinators.get(name) ?? []),
   }));
 }
@@ -65,12 +75,12 @@ function isBarred(source: Source, { entry }: Association): boolean {
   return limit !== undefined;
 }
 
-function sharesOf(source: Source, entry: Entry): number | undefined {
+function sharesOf(source: Source, entry: Entry | undefined): number | undefined {
   const isOfParent = SHARES_OF_PARENT.test(source.peek(entry, 'fairshare')?.value ?? '');
   return isOfParent ? undefined : source.value(entry, 'fairshare', amount);
 }
 
-function hoursOf(source: Source, entry: Entry, key: string): number | undefined {
+function hoursOf(source: Source, entry: Entry | undefined, key: string): number | undefined {
   const [halfLife, reset] = ['prioritydecayhalflife', 'priorityusageresetperiod'].map(
     (each) => source.peek(source.site, each)?.value,
   );
@@ -93,8 +103,9 @@ export function checkDefaultAccounts(
   for (const { name, members } of projects) for (const member of members) firsts.getOrInsert(member, name);
   for (const { name, entry } of accounts.flatMap(({ users }) => users)) {
     const setting = source.take(entry, 'defaultaccount');
+    const wanted = setting?.value?.toLowerCase();
     const first = firsts.get(userOf(name) ?? '');
-    if (first !== undefined && first !== setting?.value?.toLowerCase())
+    if (first !== undefined && ![wanted, `${wanted}.${name}`].includes(first))
       source.omit(setting, 'defaultAccount');
   }
 }

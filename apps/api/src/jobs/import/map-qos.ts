@@ -66,15 +66,29 @@ export function mapQos(
       ...limitsOf(source, entry),
     };
   });
-  for (const account of accounts) checkAssociations(source, account, all);
-  return all;
+  const builtIn = builtInQosOf(source, all, accounts);
+  const ofSlurm = [...all, ...builtIn.filter(({ name }) => name === NORMAL_QOS)];
+  for (const account of accounts) checkAssociations(source, account, ofSlurm);
+  return [...all, ...builtIn];
 }
 
-/** An account has a QOS if all its users have, and lacks it if none has. */
-function mayUse({ qos, users }: Account, name: string): boolean {
-  const holders = users.filter((user) => user.qos.has(name)).length;
-  const isUnanimous = users.length > 0 && (holders === 0 || holders === users.length);
-  return isUnanimous ? holders > 0 : qos.has(name);
+/** An account with users has a QOS only if all of them have. */
+const mayUse = ({ qos, users }: Account, name: string): boolean =>
+  users.length > 0 ? users.every((user) => user.qos.has(name)) : qos.has(name);
+
+/** `normal` and `preemptible` exist in every queue. Left unrestricted, they would be a way around the site's QOS. */
+function builtInQosOf(source: Source, defined: readonly Qos[], accounts: readonly Account[]): Qos[] {
+  const given = defined.find(({ name }) => name === NORMAL_QOS);
+  const projects = given
+    ? undefined
+    : projectsAllowed(source, accounts, (account) => mayUse(account, NORMAL_QOS));
+  const normal: Qos = given ?? { name: NORMAL_QOS, projects, isClosed: projects?.length === 0 || undefined };
+  if (!given && normal.isClosed) source.omit(accounts[0]!.entry?.head, 'nobody');
+  const { name: _name, priority: _priority, ...terms } = normal;
+  if (Object.values(terms).every((value) => value === undefined)) return [];
+  return [normal, { name: PREEMPTIBLE_QOS, ...terms }].filter(
+    ({ name }) => !defined.some((each) => each.name === name),
+  );
 }
 
 /** Lists the lists and defaults of an account and its users that the mapped QOS do not express. */

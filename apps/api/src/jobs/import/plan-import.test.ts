@@ -225,7 +225,12 @@ describe('a restriction', () => {
     const { projects } = plan({
       dump: DUMP.replace("'eve'", "'eve':MaxSubmitJobs=0").replace('GrpJobs=5', 'MaxJobs=0'),
     });
-    expect(projects).toMatchObject([{ members: [] }, {}, { maxRunningJobs: 0 }]);
+    expect(projects).toMatchObject([
+      { members: [] },
+      {},
+      { maxRunningJobs: 0 },
+      { name: 'arts.eve', members: ['eve'], maxRunningJobs: 0 },
+    ]);
   });
 
   test('of a QOS is unknown without the dump, so the QOS is left out', () => {
@@ -245,6 +250,84 @@ describe('a restriction', () => {
       'slurm.conf:1 PartitionName=opened',
       'slurm.conf:2 PartitionName=closed',
     ]);
+  });
+});
+
+describe("a user's own", () => {
+  test('limits, shares and further QOS go to a personal project', () => {
+    const own = "'ana':MaxJobs=2:GrpTRES=cpu=8:QOS='+gpu':MaxSubmitJobs=9";
+    const result = plan({
+      dump: DUMP.replace("'ana'", own).replace("science':Fairshare=1", "science':Fairshare=4"),
+    });
+    expect(result.projects.slice(2)).toMatchObject([
+      { name: 'optics', members: ['ana.lopez'] },
+      {
+        name: 'optics.ana',
+        parent: 'optics',
+        members: ['ana.lopez'],
+        maxRunningJobs: 2,
+        maxCpus: 8,
+        shares: 4,
+      },
+    ]);
+    expect(result.policy.qos).toContainEqual(
+      expect.objectContaining({ name: 'gpu', projects: ['optics.ana'] }),
+    );
+    expect(listed(result, 'policy')).toContain('dump:15 MaxSubmitJobs=9');
+    expect(listed(result, 'access')).toEqual([]);
+  });
+
+  test('partitions and QOS are never more than in Slurm, and the same if they can have a personal project', () => {
+    const [QOS, PARTITIONS] = [
+      ['normal', 'long'],
+      ['a', 'b'],
+    ];
+    const user = fc.record({
+      account: fc.constantFrom('top', 'sub'),
+      qos: fc.subarray(QOS, { minLength: 1 }),
+      partitions: fc.subarray(PARTITIONS),
+    });
+    const check = (users, hasProjectNames: boolean): void => {
+      const names = users.map((_, at) => `u${at}${hasProjectNames ? '' : '@uni'}`);
+      const linesOf = (parent: string): string[] =>
+        users.flatMap(({ account, qos, partitions }, at) =>
+          account === parent
+            ? (partitions.length > 0 ? partitions : ['']).map(
+                (name) => `User - '${names[at]}':QOS='${qos}':Partition='${name}'`,
+              )
+            : [],
+        );
+      const head = [
+        "Cluster - 'c':QOS='normal'",
+        "QOS - 'long'",
+        "Account - 'top'",
+        "Parent - 'top'",
+        "Account - 'sub'",
+      ];
+      const dump = [...head, ...linesOf('top'), "Parent - 'sub'", ...linesOf('sub')].join('\n');
+      const conf = 'PartitionName=a Nodes=ALL\nPartitionName=b Nodes=ALL';
+      const { policy, projects } = plan(
+        { conf, dump },
+        { users: new Map(names.map((name) => [name, name])) },
+      );
+      for (const [at, { account, qos, partitions }] of users.entries()) {
+        const personal = projects.find(({ name }) => name === `${account}.${names[at]}`)?.name;
+        const path = [personal, account, 'top'];
+        const isOpen = (name: string): boolean => {
+          const terms = [...policy.partitions!, ...policy.qos!].find((each) => each.name === name);
+          return !terms?.isClosed && (terms?.projects?.some((each) => path.includes(each)) ?? true);
+        };
+        const granted = [...QOS, ...PARTITIONS].filter(isOpen);
+        const inSlurm = [...qos, ...(partitions.length > 0 ? partitions : PARTITIONS)];
+        expect(inSlurm).toEqual(expect.arrayContaining(granted));
+        if (personal) expect(granted).toEqual(inSlurm);
+        expect(isOpen('preemptible')).toBe(isOpen('normal'));
+      }
+    };
+    fc.assert(fc.property(fc.array(user, { minLength: 1, maxLength: 4 }), fc.boolean(), check), {
+      seed: 80,
+      numRuns: 300,
+    });
   });
 });
 

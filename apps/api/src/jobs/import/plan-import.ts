@@ -24,6 +24,7 @@ import { mapPartitions } from './map-partitions.js';
 import { checkDefaultAccounts, mapClusterLimits, mapProjects, type NamedProject } from './map-projects.js';
 import { mapQos, qosEntriesOf } from './map-qos.js';
 import { changesOf, merged, mergedLists } from './merge.js';
+import { withPersonalAccounts } from './personal-accounts.js';
 import { Source } from './source.js';
 import { namesIn } from './values.js';
 
@@ -53,7 +54,7 @@ export function planImport(entries: readonly Entry[], target: ImportTarget): Imp
   const source = new Source(entries);
   requireFew(source);
   const nodes = new SiteNodes(source, target.nodes);
-  const accounts = accountsOf(source);
+  const accounts = withPersonalAccounts(source, accountsOf(source));
   const missingUsers = new Set<string>();
   const userOf = (name: string): string | undefined => {
     if (!target.users.has(name)) missingUsers.add(name);
@@ -105,7 +106,8 @@ function policyOf(
   const qos = mergedLists(
     withoutOtherDefaults(current.qos, importedQos),
     importedQos,
-    (before, imported) => mergedTerms(source, qosEntries.get(imported.name)!, before, imported),
+    (before, imported) =>
+      mergedTerms(source, qosEntries.get(imported.name) ?? accounts[0]!.entry, before, imported),
     (name) => name.toLowerCase(),
   );
   const qosNames = qos.map(({ name }) => name.toLowerCase());
@@ -143,7 +145,7 @@ function policyOf(
 /** Whether an existing partition or QOS is open is its manager's decision, which an import reports and does not change. */
 function mergedTerms<T extends Partition | Qos>(
   source: Source,
-  { head }: Entry,
+  entry: Entry | undefined,
   current: T | undefined,
   imported: T,
 ): T {
@@ -153,12 +155,12 @@ function mergedTerms<T extends Partition | Qos>(
     projects?.length,
     allowedQos?.length,
   ];
-  if (imported.isClosed && !current.isClosed) source.omit(head, 'staysOpen');
+  if (imported.isClosed && !current.isClosed) source.omit(entry?.head, 'staysOpen');
   if (
     !imported.isClosed &&
     restrictions(current).some((has, position) => has && !restrictions(imported)[position])
   )
-    source.omit(head, 'staysRestricted');
+    source.omit(entry?.head, 'staysRestricted');
   return merged(current, { ...imported, isClosed: undefined });
 }
 

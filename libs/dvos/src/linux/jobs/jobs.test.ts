@@ -1163,6 +1163,19 @@ describe('a project', () => {
   });
 });
 
+describe('a personal project', () => {
+  test("takes its member's jobs of the project above it, so they cannot evade its limit", async () => {
+    const [ana, beto] = ['ana', 'beto'].map((name) => ({ id: `id-of-${name}`, name }));
+    linux.projects = [
+      { name: 'optics', since: 0, members: [ana, beto] },
+      { name: 'optics.ana', since: 0, members: [ana], parent: 'optics', maxRunningJobs: 0 },
+    ];
+    await waits(await submit(1, asking({})), 'AssocGrpJobsLimit');
+    await waits(await submit(1, { ...asking({}), account: 'optics' }), 'AssocGrpJobsLimit');
+    await running({ ...asking({}, 'beto'), account: 'optics' });
+  });
+});
+
 describe('a tree of projects', () => {
   const people = (...names: string[]) => names.map((name) => ({ id: `id-${name}`, name }));
   const projectOf = (name: string, members: string[], more = {}) => ({

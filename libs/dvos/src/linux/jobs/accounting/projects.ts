@@ -34,15 +34,21 @@ export const ownProjectsOf = (deps: MemberDeps, person: Submitter): Project[] =>
     .filter((project) => isMember(deps, project, person))
     .sort((a, b) => Number(!!a.department) - Number(!!b.department));
 
+/** A personal project holds its member's own limits and grants, so it takes all their jobs of its parent. */
+const isPersonalIn = (asked: string, { name, parent = ACCOUNT, members }: Project): boolean =>
+  parent === asked && name.startsWith(`${parent}.`) && members.length === 1;
+
 /** As in Slurm, names have no case, and a person's first project is their default. @throws JobError */
 export function assignProject(
   deps: MemberDeps,
   submission: Submitter & Pick<Submission, 'account' | 'hasProject' | 'projectKeys'>,
 ): void {
   if (projectsOf(deps).length === 0) return;
-  const own = ownProjectsOf(deps, submission).map(({ name }) => name);
-  const name = submission.account?.toLowerCase() || own[0];
-  if (name === undefined || (name === ACCOUNT && own.length === 0)) return;
+  const projects = ownProjectsOf(deps, submission);
+  const own = projects.map(({ name }) => name);
+  const asked = submission.account?.toLowerCase() || own[0];
+  if (asked === undefined || (asked === ACCOUNT && own.length === 0)) return;
+  const name = projects.find((project) => isPersonalIn(asked, project))?.name ?? asked;
   if (!own.includes(name))
     throw new JobError('Invalid account or account/partition combination specified', {
       hint:
