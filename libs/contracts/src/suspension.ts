@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { type Localizable, msg } from './localizable/index.js';
 import type { ContainerContracts } from './method-contract.js';
+import { NodeRule } from './queue-policy.js';
 import { ErrorTextsView } from './views/common.js';
 
 /** A task that a suspension at shutdown could not save. */
@@ -14,6 +15,10 @@ export const UnsavedTask = z.object({
 });
 export type UnsavedTask = z.infer<typeof UnsavedTask>;
 
+/** The distinct rules of the suspended jobs on each node. */
+export const SuspendedRules = z.array(z.object({ node: z.string(), rule: NodeRule }));
+export type SuspendedRules = z.infer<typeof SuspendedRules>;
+
 /** Suspending a whole DRVM. It resumes by itself when its containers next start, unless they start `storageOnly`. */
 export const SuspendResult = z.object({
   processes: z.int().min(0),
@@ -23,6 +28,7 @@ export const SuspendResult = z.object({
   unsaved: z.array(UnsavedTask).optional(),
   /** The names of the software environments that the saved tasks and jobs have activated. */
   environments: z.array(z.string()).optional(),
+  rules: SuspendedRules.optional(),
 });
 export type SuspendResult = z.infer<typeof SuspendResult>;
 

@@ -37,7 +37,7 @@ import type { JobTable } from './jobs/records/job-table.js';
 import { Callers } from './jobs/running/callers.js';
 import { queueRun } from './jobs/running/queued-run.js';
 import { Runs } from './jobs/running/runs.js';
-import { ruleOfTask, whyExcluded } from './jobs/scheduling/node-rules.js';
+import { ruleOfTask, suspendedRulesOf, whyExcluded } from './jobs/scheduling/node-rules.js';
 import { Scheduling } from './jobs/scheduling/scheduling.js';
 import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
@@ -215,7 +215,8 @@ export class LinuxPrimary implements Primary {
         const result = await this.suspension.suspend(params);
         if (params.leaving !== undefined && this.suspension.result !== null)
           setTimeout(resume, RESUME_AFTER_MS).unref();
-        return { ...result, environments: activatedEnvironments(parts.table, this.jobs.table) };
+        const environments = activatedEnvironments(parts.table, this.jobs.table);
+        return { ...result, environments, rules: suspendedRulesOf(withJobs, parts.table.alive()) };
       },
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
     });

@@ -158,6 +158,12 @@ describe('a job that excludes a node', () => {
     ]);
   });
 
+  it('binds its slice also while it is suspended', () => {
+    const suspended = input([aNode('a'), aNode('b')], [{ ...lab, wants: [] }]);
+    Object.assign(suspended.snapshot.slices[0], { isSuspended: true, excludedNodeIds: ['b'] });
+    expect(planDrain(suspended, 'a').rejected).toMatchObject([{ rule: 'job-excludes' }]);
+  });
+
   it('is not moved there by the balancer', () => {
     const busy = { ...lab, guaranteed: 2000, ceiling: 4000, wants: [900, 900, 900] };
     const idle = { drvm: 'lab', node: 'b', guaranteed: 2000 };

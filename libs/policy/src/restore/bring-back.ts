@@ -45,7 +45,8 @@ export function bringBack(
   if (isWhole && state.findSlice(drvm, origin) && !state.hasQuorumWithout(drvm, away))
     return { rule: 'quorum', words: '' };
   const mayReturn = here.filter(({ excludedNodeIds }) => !excludedNodeIds?.includes(origin));
-  if (isWhole && mayReturn.length < here.length) return { rule: 'job-excludes', words: '' };
+  if (isWhole && (mayReturn.length < here.length || slice.excludedNodeIds?.includes(origin)))
+    return { rule: 'job-excludes', words: '' };
   const { memoryOverheadMiB } = capabilitiesOf(state.drvms.get(drvm)?.dvos);
   const part = isWhole
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }

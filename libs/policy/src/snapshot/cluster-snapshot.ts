@@ -123,6 +123,8 @@ export interface SliceRecord {
   toStart?: ResourceAmounts;
   /** Its DRVM is suspended: its programs are not listed, and will resume where the slice is. */
   isSuspended?: boolean;
+  /** Where the suspended jobs in it must not resume. */
+  excludedNodeIds?: readonly string[];
   parking?: Parking;
 }
 

@@ -259,6 +259,7 @@ export class Ledger {
     const lists = new Set(
       this.processesIn[slice].map((process) => this.snapshot.processes[process].excludedNodeIds),
     );
+    lists.add(this.snapshot.slices[slice]?.excludedNodeIds);
     return new Set(lists.values().flatMap((ids) => ids ?? []));
   }
 

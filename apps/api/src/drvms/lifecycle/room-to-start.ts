@@ -20,6 +20,8 @@ import { classLoanFinder } from '../slice-changes/class-loans.js';
 import type { SliceChangeOptions } from '../slice-changes/container-work.js';
 import type { SliceChanges } from '../slice-changes/slice-changes.js';
 import { guaranteedOf, type SpecifiedDrvm, specifiedDrvm } from '../specs/container-spec.js';
+import { queueNodeOf, WITH_FEATURES } from '../specs/queue-nodes.js';
+import { suspendedJobsExclude } from '../specs/suspended-rules.js';
 
 /** Times that others may take the room that a move was planned for. */
 const MAX_LOST_RACES = 20;
@@ -67,9 +69,10 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
   for (const slice of homeless) {
     const ids = others.map(({ id }) => id);
     const unsuited = drvm.suspendedAt && (await cpuMismatches(tx, drvm.dvos, slice.nodeId, ids));
+    const excluded = await excludedByJobs(tx, drvm, slice);
     const suited = isPinned(drvm, slice)
       ? []
-      : others.filter((node) => canStore(node, slice) && !unsuited?.has(node.id));
+      : others.filter((node) => canStore(node, slice) && !unsuited?.has(node.id) && !excluded.has(node.id));
     const target =
       suited.find((node) => loanFor(node.id, slice)) ??
       (overQuota ? undefined : suited.find((node) => canRun(node, slice)));
@@ -80,6 +83,19 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
   for (const slice of moves.length > 0 ? [] : released.filter((each) => !own.includes(each)))
     await sliceRepository.putOnClassLoan(tx, slice.id, loanFor(slice.nodeId, slice)!);
   return moves;
+}
+
+/** The ids of the nodes on which the suspended jobs in a slice must not resume. */
+async function excludedByJobs(tx: Transaction, drvm: SpecifiedDrvm, slice: Slice): Promise<Set<string>> {
+  if (drvm.suspendedAt === null) return new Set();
+  const nodes = await tx.node.findMany({ select: { id: true, ...WITH_FEATURES } });
+  const from = queueNodeOf(nodes.find(({ id }) => id === slice.nodeId)!);
+  const excludes = suspendedJobsExclude(
+    drvm,
+    from,
+    drvm.slices.map(({ node }) => node.name),
+  );
+  return new Set(nodes.flatMap((node) => (excludes(queueNodeOf(node)) ? node.id : [])));
 }
 
 /** After a class. @returns false, and changes nothing, if its nodes or the quota lack room for the slices on loans */

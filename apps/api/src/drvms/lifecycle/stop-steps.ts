@@ -51,9 +51,13 @@ export class StopSteps {
     await this.jobs.beforeStop(context.drvmId);
     const saved = await this.saveAtPrimary(context, memoryBytes, options);
     return {
-      output: saved ?? {},
+      output: { ...saved, rules: undefined },
       settle: async (tx) => {
-        await drvmRepository.revise(tx, context.drvmId, { wantedState: 'stopped', suspendedAt: new Date() });
+        await drvmRepository.revise(tx, context.drvmId, {
+          wantedState: 'stopped',
+          suspendedAt: new Date(),
+          suspendedRules: saved?.rules ?? [],
+        });
         if (saved?.environments) await noteSuspended(tx, context.drvmId, saved.environments);
       },
     };

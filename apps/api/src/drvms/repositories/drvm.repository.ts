@@ -190,6 +190,7 @@ export const drvmRepository = {
       | 'outbound'
       | 'replicaReport'
       | 'suspendedAt'
+      | 'suspendedRules'
       | 'stops'
       | 'discardedAtStop'
     > = {},

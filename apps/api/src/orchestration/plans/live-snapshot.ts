@@ -32,6 +32,7 @@ import { vmSpecOf } from '../../drvms/model/vm-spec.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/specs/container-spec.js';
 import { queueNodeOf } from '../../drvms/specs/queue-nodes.js';
+import { suspendedJobsExclude } from '../../drvms/specs/suspended-rules.js';
 import type { Prisma, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
@@ -71,6 +72,7 @@ export const LIVE_DRVM = {
   replicas: true,
   dvos: true,
   suspendedAt: true,
+  suspendedRules: true,
   request: true,
   address: true,
   addressSettings: true,
@@ -115,6 +117,19 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
       return nodes.flatMap((node) => (whyNot(queueNodeOf(node)) ? node.id : []));
     });
   const byId = new Map(drvms.map((drvm) => [drvm.id, drvm]));
+  const excludedWhileSuspended = (drvm: LiveDrvm, from: LiveNode): string[] => {
+    const own = nodes.flatMap(({ id, name }) => (places.has(`${drvm.id}/${id}`) ? name : []));
+    const excludes = suspendedJobsExclude(drvm, queueNodeOf(from), own);
+    return nodes.flatMap((node) => (excludes(queueNodeOf(node)) ? node.id : []));
+  };
+  const suspendedQueues = new Set(
+    drvms
+      .filter(
+        ({ suspendedAt, suspendedRules }) =>
+          suspendedAt && Array.isArray(suspendedRules) && suspendedRules.length > 0,
+      )
+      .map(({ id }) => id),
+  );
   const records = drvms.flatMap(({ id: drvmId, dvos }) =>
     (processes.get(drvmId) ?? []).flatMap((process) => {
       const { pid, node, cpuMilli, memoryBytes, usedBytes, command, pinned, replicaGroup = null } = process;
@@ -196,8 +211,8 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         isStopped: drvm.state === 'stopped',
       };
     }),
-    slices: nodes.flatMap(({ slices }) =>
-      slices.map((slice) => ({
+    slices: nodes.flatMap((node) =>
+      node.slices.map((slice) => ({
         ...sliceRecord(
           slice,
           byId.get(slice.drvmId),
@@ -205,6 +220,9 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
           state,
           impaired.has(slice.drvmId),
         ),
+        ...(suspendedQueues.has(slice.drvmId) && {
+          excludedNodeIds: excludedWhileSuspended(byId.get(slice.drvmId)!, node),
+        }),
         ...(queueing.has(slice.drvmId) && {
           wanted: { ...NO_RESOURCES, cpuMilli: slice.ceilingCpuMilli, memoryMiB: slice.ceilingMemoryMiB },
         }),

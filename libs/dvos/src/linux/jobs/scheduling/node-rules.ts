@@ -1,5 +1,12 @@
 /** Turns the rule of a job into the nodes that it excludes now. The set is never stored, since slices come and go. */
-import type { JobRequest, Localizable, NodeRule, Partition, QueueNode } from '@drvs/contracts';
+import type {
+  JobRequest,
+  Localizable,
+  NodeRule,
+  Partition,
+  QueueNode,
+  SuspendedRules,
+} from '@drvs/contracts';
 import { exclusionsOf, InvalidConstraint, type PlaceRequest, parseConstraint } from '@drvs/policy';
 import type { Parts } from '../../../supervisor/primary/parts.js';
 import { JobError } from '../job-error.js';
@@ -39,6 +46,18 @@ export function ruleOfTask(deps: TaskRuleDeps, task: TaskOfJob): NodeRule | unde
   const rule = ruleOf(submission.request, partitionsOfJob(policyOf(deps), job, submission)[0]!);
   const reservedNodes = deps.scheduling.advanceReservations.closedTo(task);
   return reservedNodes.length > 0 ? { ...rule, reservedNodes } : rule;
+}
+
+/** What reservations close now may be open again when the tasks resume, so it is left out. */
+export function suspendedRulesOf(
+  deps: TaskRuleDeps,
+  tasks: readonly { record: TaskOfJob & { node: string } }[],
+): SuspendedRules | undefined {
+  const all = tasks.flatMap(({ record }) => {
+    const { reservedNodes: _, ...rule } = ruleOfTask(deps, record) ?? {};
+    return Object.keys(rule).length > 0 ? { node: record.node, rule } : [];
+  });
+  return all.length > 0 ? [...new Map(all.map((each) => [JSON.stringify(each), each])).values()] : undefined;
 }
 
 /** Why a task must not move to a node; undefined if it may. */
