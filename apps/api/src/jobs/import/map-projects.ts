@@ -39,28 +39,45 @@ export function mapProjects(
   const usersOf = (names: readonly string[]): string[] => [
     ...new Set(names.flatMap((name) => userOf(name) ?? [])),
   ];
-  return accounts.slice(1).map(({ name, entry, path, users, personalUsers = [], isPersonal }) => ({
-    name,
-    parent: path[1],
-    shares: sharesOf(source, entry),
-    maxCpus: source.value(entry, 'grptres=cpu', amount),
-    maxGpus: source.value(entry, 'grptres=gres/gpu', amount),
-    maxRunningJobs: zeroLimitOf(source, entry)
-      ? 0
-      : least(
-          source.value(entry, 'grpjobs', amount),
-          isPersonal ? source.value(entry, 'maxjobs', count) : undefined,
-        ),
-    cpuHours: hoursOf(source, entry, 'grptresmins=cpu'),
-    gpuHours: hoursOf(source, entry, 'grptresmins=gres/gpu'),
-    // A barred user's own project runs no job, and keeps them from submitting without a project.
-    members: usersOf(
-      [...users, ...personalUsers]
-        .filter((user) => (isPersonal && entry) || !isBarred(source, user))
-        .map((user) => user.name),
-    ),
-    coordinators: usersOf(coordinators.get(name) ?? []),
-  }));
+  return defaultsFirst(source, accounts.slice(1)).map(
+    ({ name, entry, path, users, personalUsers = [], isPersonal }) => ({
+      name,
+      parent: path[1],
+      shares: sharesOf(source, entry),
+      maxCpus: source.value(entry, 'grptres=cpu', amount),
+      maxGpus: source.value(entry, 'grptres=gres/gpu', amount),
+      maxRunningJobs: zeroLimitOf(source, entry)
+        ? 0
+        : least(
+            source.value(entry, 'grpjobs', amount),
+            isPersonal ? source.value(entry, 'maxjobs', count) : undefined,
+          ),
+      cpuHours: hoursOf(source, entry, 'grptresmins=cpu'),
+      gpuHours: hoursOf(source, entry, 'grptresmins=gres/gpu'),
+      // A barred user's own project runs no job, and keeps them from submitting without a project.
+      members: usersOf(
+        [...users, ...personalUsers]
+          .filter((user) => (isPersonal && entry) || !isBarred(source, user))
+          .map((user) => user.name),
+      ),
+      coordinators: usersOf(coordinators.get(name) ?? []),
+    }),
+  );
+}
+
+/** A person's default project is their first, so it goes before their others, unless other people need the opposite order. */
+function defaultsFirst(source: Source, accounts: readonly Account[]): Account[] {
+  const byName = new Map(accounts.map((account) => [account.name, account]));
+  const [seen, ordered] = [new Set<Account>(), [] as Account[]];
+  const add = (account: Account | undefined): void => {
+    if (account === undefined || seen.has(account)) return;
+    seen.add(account);
+    for (const { entry } of [...account.users, ...(account.personalUsers ?? [])])
+      add(byName.get(source.peek(entry, 'defaultaccount')?.value?.toLowerCase() ?? ''));
+    ordered.push(account);
+  };
+  for (const account of accounts) add(account);
+  return ordered;
 }
 
 /** Sites bar an account or a user with a limit of no jobs. */

@@ -254,6 +254,13 @@ describe('a restriction', () => {
 });
 
 describe("a user's own", () => {
+  test('default account is their first project, and is listed if another user needs the opposite order', () => {
+    const dump = DUMP.replace("User - 'eve'", "User - 'ana':DefaultAccount='optics'\nUser - 'eve'");
+    expect(plan({ dump }).projects.map(({ name }) => name)).toEqual(['optics', 'arts', 'science']);
+    const opposed = plan({ dump: `${dump}User - 'eve':DefaultAccount='arts'` });
+    expect(listed(opposed, 'policy')).toContain('dump:12,18 DefaultAccount=arts');
+  });
+
   test('limits, shares and further QOS go to a personal project', () => {
     const own = "'ana':MaxJobs=2:GrpTRES=cpu=8:QOS='+gpu':MaxSubmitJobs=9";
     const result = plan({
