@@ -1173,6 +1173,7 @@ describe('a personal project', () => {
     await waits(await submit(1, asking({})), 'AssocGrpJobsLimit');
     await waits(await submit(1, { ...asking({}), account: 'optics' }), 'AssocGrpJobsLimit');
     await running({ ...asking({}, 'beto'), account: 'optics' });
+    expect(await slurm('ana', 'squeue -h -A optics -S i -o %a')).toBe('optics.ana\noptics.ana\noptics');
   });
 });
 

@@ -3,6 +3,7 @@
 import type { JobState, QueuePolicy } from '@drvs/contracts';
 import { TASK_UID } from '@drvs/contracts';
 import { Parts } from '../../supervisor/primary/parts.js';
+import { withPersonalProjects } from '../jobs/accounting/projects.js';
 import { jobFilterFor } from '../jobs/commands/job-visibility.js';
 import { parseHosts, splitList } from '../jobs/commands/ranges.js';
 import { JobError } from '../jobs/job-error.js';
@@ -59,7 +60,7 @@ export function wantedValuesOf(
   { spec }: Parts<'spec'>,
   options: Options,
   asker: string,
-): Record<'users' | 'states' | 'partitions', string[] | undefined> {
+): Record<'users' | 'states' | 'partitions' | 'accounts', string[] | undefined> {
   const list = (name: string): string[] | undefined => options.get(name)?.split(',');
   const users = options.has('me')
     ? [asker]
@@ -74,7 +75,8 @@ export function wantedValuesOf(
     name,
     policy.partitions?.find(({ aliases }) => aliases?.includes(name))?.name ?? name,
   ]);
-  return { users, states, partitions };
+  const accounts = list('account');
+  return { users, states, partitions, accounts: accounts && withPersonalProjects({ spec }, accounts) };
 }
 
 /** @param names of jobs; all if undefined. @param among jobs of the history, to select from in place of the named ones */
@@ -88,7 +90,7 @@ export function selectJobs(
   const { jobs, scheduling, spec, people, timeFormat, manages = false } = deps;
   const isVisible = jobFilterFor(deps, people.viewerIn({ user: asker, manages }));
   const list = (name: string): string[] | undefined => options.get(name)?.split(',');
-  const { users, states, partitions } = wantedValuesOf({ spec }, options, asker);
+  const { users, states, partitions, accounts } = wantedValuesOf({ spec }, options, asker);
   const policy = policyOf({ spec });
   const filters: [string[] | undefined, (job: Job, submission: Submission) => string[]][] = [
     [users, (_, { user, owner }) => (owner ? [user, String(owner.uid)] : [user])],
@@ -104,7 +106,7 @@ export function selectJobs(
     [list('qos')?.map((name) => name.toLowerCase()), (_, submission) => [qosOf(submission)]],
     [list('reservation'), ({ reservation = '' }) => [reservation]],
     [list('licenses'), (_, { request }) => Object.keys(request.licenses ?? {})],
-    [list('account'), (_, { account = '' }) => [account]],
+    [accounts, (_, { account = '' }) => [account]],
     [
       options.has('nodelist') ? parseHosts(options.get('nodelist')!) : undefined,
       (job) => [...nodesOf(job), ...(job.run?.parts.map(hostOf) ?? [])],

@@ -82,7 +82,7 @@ function hasAll(table: JobTable, name: string): boolean {
 }
 
 function queryOf(deps: SlurmDeps, { options, user, from, to }: Search, named?: JobName[]): HistoryQuery {
-  const { users, states, partitions } = wantedValuesOf(deps, options, user);
+  const { users, states, partitions, accounts } = wantedValuesOf(deps, options, user);
   const elements = named?.every(({ indexes }) => indexes)
     ? named.flatMap(({ indexes }) => indexes!)
     : undefined;
@@ -94,7 +94,7 @@ function queryOf(deps: SlurmDeps, { options, user, from, to }: Search, named?: J
     users: users && [...new Set(users.flatMap((name) => storedNamesOf(deps, name)))],
     states: states && FINAL_JOB_STATES.filter(isWanted),
     names: options.get('name')?.split(','),
-    projects: options.get('account')?.split(','),
+    projects: accounts,
     // A job of a queue without partitions is stored under `main`, and also matches the name that it gave.
     partitions: partitions && [...partitions, MAIN_PARTITION],
     ids: named?.map(({ id }) => id),

@@ -38,6 +38,14 @@ export const ownProjectsOf = (deps: MemberDeps, person: Submitter): Project[] =>
 const isPersonalIn = (asked: string, { name, parent = ACCOUNT, members }: Project): boolean =>
   parent === asked && name.startsWith(`${parent}.`) && members.length === 1;
 
+/** These accounts, and the personal projects that take their jobs. */
+export const withPersonalProjects = (deps: SpecDeps, accounts: readonly string[]): string[] => [
+  ...accounts,
+  ...projectsOf(deps).flatMap((project) =>
+    accounts.some((each) => isPersonalIn(each, project)) ? project.name : [],
+  ),
+];
+
 /** As in Slurm, names have no case, and a person's first project is their default. @throws JobError */
 export function assignProject(
   deps: MemberDeps,
