@@ -888,6 +888,16 @@ describe('with partitions', () => {
     },
   );
 
+  test('a job of two nodes starts in no partition of one node', async () => {
+    setPolicy({ partitions: [cpu, big, { name: 'all' }, { name: 'typo', nodes: ['m1'] }] });
+    expect(await placeOf(await sbatch('-p big,all -N 2'))).toBe('all n1,n2');
+    expect((await sbatch('-p typo').catch((error) => error)).hint).toContain("none of this DRVM's nodes");
+    const held = await sbatch('-H -p all -N 2');
+    setPolicy({ partitions: [{ name: 'all', nodes: ['n1'] }] });
+    await slurm('ana', `scontrol release ${held.id}`);
+    await waits(held, 'PartitionNodeLimit');
+  });
+
   test("a job's tasks spread over no more nodes than its partition allows", async () => {
     setPolicy({ partitions: [{ name: 'one', maxNodes: 1 }, { name: 'all' }] });
     await expect(sbatch('-n 3')).rejects.toThrow('Requested node configuration is not available');

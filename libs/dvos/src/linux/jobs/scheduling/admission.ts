@@ -1,6 +1,5 @@
 /** Decides at a submission or an update whether a job could ever start in one of its partitions. */
 import { defaultPartitionOf, type Partition } from '@drvs/contracts';
-import { isInPartition } from '@drvs/policy';
 import { treeOf } from '../accounting/project-index.js';
 import { JobError } from '../job-error.js';
 import { qosOf, type Submission } from '../records/job-record.js';
@@ -80,15 +79,19 @@ function admitTo(
   const limitSeconds = limitSecondsOf(policy, askedSeconds, partition, qos);
   const rules = new NodeRules(deps);
   const request = rules.requestIn(partition, submission.request);
+  const nodeCount = rules.nodeCountOf(partition);
+  if (nodeCount === 0)
+    throw new JobError(UNAVAILABLE, {
+      code: 'InsufficientResources',
+      hint: `The partition ${partition.name} has none of this DRVM's nodes. Choose another from sinfo -s, or ask a manager to check its nodes.`,
+    });
   const barred = request.nodes?.find((node) => request.excludedNodes?.includes(node));
   if (barred !== undefined || rules.excludesAll(request))
     throw new JobError(UNAVAILABLE, {
       code: 'InsufficientResources',
       hint: `The partition ${partition.name} has no node${barred === undefined ? '' : ` ${barred}`} that --constraint and --exclude allow. See sinfo -o "%P %N %f".`,
     });
-  // Without partitions, the parts of a job may share a node, so that scripts of larger sites run.
-  const nodeCount = rules.nodes.filter((node) => isInPartition(partition, node)).length;
-  if (policy.partitions?.length && request.minParts > nodeCount)
+  if (request.minParts > nodeCount)
     throw new JobError(INVALID_NODE_COUNT, {
       hint: `The job needs ${request.minParts} nodes, and the partition ${partition.name} has ${nodeCount}. See sinfo -s.`,
     });

@@ -7,7 +7,13 @@ import type {
   QueueNode,
   SuspendedRules,
 } from '@drvs/contracts';
-import { exclusionsOf, InvalidConstraint, type PlaceRequest, parseConstraint } from '@drvs/policy';
+import {
+  exclusionsOf,
+  InvalidConstraint,
+  isInPartition,
+  type PlaceRequest,
+  parseConstraint,
+} from '@drvs/policy';
 import type { Parts } from '../../../supervisor/primary/parts.js';
 import { JobError } from '../job-error.js';
 import type { Job, Submission } from '../records/job-record.js';
@@ -134,6 +140,12 @@ export class NodeRules {
   excludedAfterStart(job: Job, submission: Submission): string[] | undefined {
     const rule = ruleOf(submission.request, this.partitionAfterStart(job, submission));
     return rule && this.#excludedBy(rule);
+  }
+
+  /** Infinite without partitions, where the parts of a job may share a node, so that scripts of larger sites run. */
+  nodeCountOf(partition: Partition): number {
+    if (!policyOf(this.deps).partitions?.includes(partition)) return Number.POSITIVE_INFINITY;
+    return this.nodes.filter((node) => isInPartition(partition, node)).length;
   }
 
   excludesAll({ excludedNodes = [] }: JobRequest): boolean {

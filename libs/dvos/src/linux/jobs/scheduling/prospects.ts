@@ -106,6 +106,14 @@ export class Prospects {
           detail: msg`its constraint and excluded nodes leave it no node of the partition ${partition.name}. \`scontrol update JobId=JOB Features=\` removes the constraint`,
         },
       };
+    const nodeCount = job.run || asked.minParts === 1 ? asked.minParts : this.rules.nodeCountOf(partition);
+    if (asked.minParts > nodeCount)
+      return {
+        obstacle: {
+          reason: 'PartitionNodeLimit',
+          detail: msg`the most nodes that a job may have in the partition ${partition.name} is ${nodeCount}`,
+        },
+      };
     if (asked.scratchMiB) void scratch.refresh();
     const getsGpus = ({ nodeName }: { nodeName: string }): boolean =>
       asked.takesAllGpus
