@@ -12,7 +12,6 @@ import {
   pipName,
   reviveMessages,
 } from '@drvs/contracts';
-import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../cluster/agents/agent-links.js';
@@ -55,7 +54,6 @@ const RETRY_MS = 60_000;
 /** The agent keeps to the time limit itself; this is for one that hangs. */
 const GRACE_MS = 60_000;
 const DELETE_TIMEOUT_MS = 30 * 60_000;
-const PUSHES_AT_ONCE = 16;
 const ASK_ACTIVATORS_EVERY_MS = 10_000;
 
 /** A node of each pool does the work. A version gets its row only when all have it, so a failure changes nothing. */
@@ -206,9 +204,7 @@ export class EnvironmentExecutor implements StepExecutor {
       where: { drvm: { ...drvms, wantedState: 'running' } },
       select: { drvmId: true, nodeId: true },
     });
-    await forEachConcurrently(PUSHES_AT_ONCE, slices, ({ drvmId, nodeId }) =>
-      this.specs.push(drvmId, nodeId),
-    );
+    await this.specs.pushAll(slices);
   }
 }
 

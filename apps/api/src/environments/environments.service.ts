@@ -292,7 +292,7 @@ export class EnvironmentsService {
       await this.audit.append(tx, actor, 'drvm.environment', `drvm/${name}`, tenantId, { environment });
       return findDrvm(tx, id);
     });
-    await Promise.all(drvm.slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    await this.specs.pushAll(drvm.slices);
     return drvmViewOf(drvm);
   }
 }

@@ -119,7 +119,7 @@ export class LoanLedger {
       return added;
     });
     // The next round ends a loan that has not started.
-    if (!(await this.#push(lenders))) return;
+    if (!(await this.specs.pushAll(lenders))) return;
     try {
       await this.#change(
         borrowers,
@@ -129,7 +129,7 @@ export class LoanLedger {
       if (sqlState(error) === CAPACITY_EXCEEDED) return;
       throw error;
     }
-    await this.#push(borrowers);
+    await this.specs.pushAll(borrowers);
   }
 
   /** Sets their deadline, which for a job with several lenders is the earliest. */
@@ -151,8 +151,8 @@ export class LoanLedger {
       (tx) =>
         tx.$executeRaw`UPDATE job_loan SET ended_at = now() WHERE id = ANY(${loans.map(({ id }) => id)}::uuid[])`,
     );
-    await this.#push(borrowers);
-    await this.#push(lenders);
+    await this.specs.pushAll(borrowers);
+    await this.specs.pushAll(lenders);
   }
 
   /** Changes loans, and then derives the columns of these slices from them, in this order. */
@@ -164,10 +164,5 @@ export class LoanLedger {
       for (const { id } of slices) await sliceRepository.applyJobLoans(tx, id);
       return result;
     });
-  }
-
-  async #push(slices: readonly LoanSlice[]): Promise<boolean> {
-    const taken = await Promise.all(slices.map(({ drvmId, nodeId }) => this.specs.push(drvmId, nodeId)));
-    return taken.every(Boolean);
   }
 }

@@ -52,7 +52,7 @@ export class DrvmLimits {
       await this.audit.append(tx, actor, 'drvm.limits', `drvm/${name}`, tenantId, change);
       return drvm;
     });
-    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    await this.specs.pushAll(slices);
     return this.#view(id);
   }
 

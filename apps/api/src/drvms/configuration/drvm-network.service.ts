@@ -119,7 +119,7 @@ export class DrvmNetwork {
       await requireOutboundOn(this.links, nodes);
     }
     try {
-      const { view, nodes } = await this.database.system(async (tx) => {
+      const { view, slices } = await this.database.system(async (tx) => {
         const drvm = await findLockedDrvm(tx, id, generation);
         const former = addressOf(drvm);
         const segment = isKept ? former : chosen;
@@ -157,9 +157,9 @@ export class DrvmNetwork {
           address: after.address,
           open: after.open,
         });
-        return { view: after, nodes: drvm.slices.map(({ nodeId }) => nodeId) };
+        return { view: after, slices: drvm.slices };
       });
-      await Promise.all(nodes.map((nodeId) => this.specs.push(id, nodeId)));
+      await this.specs.pushAll(slices);
       return view;
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;

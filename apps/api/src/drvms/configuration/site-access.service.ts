@@ -89,7 +89,7 @@ export class SiteAccessService {
       await this.audit.append(tx, actor, 'tenant.set', `tenant/${name}`, id, change);
       return { tenant, slices };
     });
-    await forEachConcurrently(CALLS_AT_ONCE, slices, ({ drvmId, nodeId }) => this.specs.push(drvmId, nodeId));
+    await this.specs.pushAll(slices);
     return viewOf(tenant);
   }
 

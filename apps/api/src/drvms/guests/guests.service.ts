@@ -102,7 +102,7 @@ export class GuestsService {
       });
       return changed;
     });
-    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    await this.specs.pushAll(slices);
     return GuestSettings.strip().parse(vm);
   }
 

@@ -33,7 +33,7 @@ export class DiskPolicyService {
       await setPeopleSetting(tx, id, 'personalDiskMiB', policy.defaultLimitMiB ?? undefined);
       await this.audit.append(tx, actor, 'account.limit', `drvm/${name}`, tenantId, policy);
     });
-    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    await this.specs.pushAll(slices);
     return policy;
   }
 }

@@ -52,7 +52,7 @@ export class JobPolicyService {
       await this.store(tx, actor, { id, name, tenantId }, policy);
       return policy;
     });
-    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    await this.specs.pushAll(slices);
     return stored;
   }
 

@@ -213,7 +213,7 @@ export class Lending extends RecurringService {
   ): Promise<void> {
     for (const shrinks of [true, false]) {
       const now = changes.filter(({ from, to }) => to < from === shrinks);
-      await Promise.all(now.map(({ id }) => this.specs.push(rows.get(id)!.drvm_id, nodeId)));
+      await this.specs.pushAll(now.map(({ id }) => ({ drvmId: rows.get(id)!.drvm_id, nodeId })));
     }
   }
 }

@@ -1,5 +1,4 @@
 import { DrvsError, msg, type Project, type ShareAccess } from '@drvs/contracts';
-import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { findTenant } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -14,7 +13,6 @@ import { SpecPush } from '../specs/spec-push.js';
 import { withAdmission, withWithdrawals } from './department-projects.js';
 
 const COUNT_TIMEOUT_MS = 5_000;
-const PUSHES_AT_ONCE = 16;
 
 /** What a share with another department needs beyond the share itself. */
 @Injectable()
@@ -53,9 +51,7 @@ export class AdmissionsService {
     change: (projects: Project[]) => Project[],
   ): Promise<void> {
     await changeProjects(tx, drvm.id, change);
-    this.database.afterCommit(tx, () =>
-      forEachConcurrently(PUSHES_AT_ONCE, drvm.slices, ({ nodeId }) => this.specs.push(drvm.id, nodeId)),
-    );
+    this.database.afterCommit(tx, async () => void (await this.specs.pushAll(drvm.slices)));
   }
 
   /** @throws DrvsError StateConflict, which says what a withdrawal of the department would stop */

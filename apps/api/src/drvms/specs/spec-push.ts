@@ -1,3 +1,4 @@
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database } from '../../platform/database/database.js';
@@ -5,6 +6,8 @@ import { findSpecifiedDrvm, specOf } from './container-spec.js';
 
 /** An agent that does not take it in this time gets it with its next report. */
 const UPDATE_TIMEOUT_MS = 3_000;
+/** Each push reads its DRVM from the database. */
+const PUSHES_AT_ONCE = 16;
 
 /**
  * Gives the container of a DRVM on a node its specification as the ledger has it now, by whichever process holds the
@@ -19,6 +22,15 @@ export class SpecPush {
     private readonly database: Database,
     private readonly links: AgentLinks,
   ) {}
+
+  /** @returns whether every slice's container has applied its spec */
+  async pushAll(slices: readonly { drvmId: string; nodeId: string }[]): Promise<boolean> {
+    let applied = 0;
+    await forEachConcurrently(PUSHES_AT_ONCE, slices, async ({ drvmId, nodeId }) => {
+      if (await this.push(drvmId, nodeId)) applied++;
+    });
+    return applied === slices.length;
+  }
 
   /** Does not throw for an agent that is away or refuses. @returns whether the container has applied it */
   async push(drvmId: string, nodeId: string): Promise<boolean> {

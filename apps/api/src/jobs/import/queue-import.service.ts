@@ -8,7 +8,6 @@ import {
   type QueueImportView,
   requireFeature,
 } from '@drvs/contracts';
-import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { InventoryService } from '../../cluster/nodes/inventory.service.js';
@@ -30,8 +29,6 @@ import type { Entry } from './entry.js';
 import type { NamedProject } from './map-projects.js';
 import { type ImportPlan, planImport } from './plan-import.js';
 import { readFiles } from './read-files.js';
-
-const PUSHES_AT_ONCE = 16;
 
 export const QueueImport = z
   .strictObject({
@@ -99,10 +96,7 @@ export class QueueImportService {
         if (error instanceof Rollback) return error.plan;
         throw error;
       });
-    if (request.apply && plan.report.changes.length > 0)
-      await forEachConcurrently(PUSHES_AT_ONCE, drvm.slices, ({ nodeId }) =>
-        this.specs.push(drvm.id, nodeId),
-      );
+    if (request.apply && plan.report.changes.length > 0) await this.specs.pushAll(drvm.slices);
     return { isApplied: request.apply, files, ...plan.report };
   }
 

@@ -12,7 +12,6 @@ import {
   type ProjectView,
   requireFeature,
 } from '@drvs/contracts';
-import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { lockPeopleSettings, peopleSettingsOf } from '../../drvms/access/drvm-people.js';
@@ -35,7 +34,6 @@ import { ProjectFoldersService } from './project-folders.service.js';
 import { type ProjectUser, requireCoordinator, rightsTo, visibleTo } from './project-rights.js';
 
 const CHARGES_TIMEOUT_MS = 5_000;
-const PUSHES_AT_ONCE = 16;
 
 /** The projects of a DRVM's job queue. They are part of its spec, and its primary counts their hours. */
 @Injectable()
@@ -154,7 +152,7 @@ export class ProjectsService {
         return projects;
       });
     });
-    await forEachConcurrently(PUSHES_AT_ONCE, drvm.slices, ({ nodeId }) => this.specs.push(drvm.id, nodeId));
+    await this.specs.pushAll(drvm.slices);
     return changed;
   }
 

@@ -140,7 +140,7 @@ export class ReservationsService {
       await setPeopleSetting(tx, id, 'reservations', all.length > 0 ? all : undefined);
       return all;
     });
-    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    await this.specs.pushAll(slices);
     return changed;
   }
 

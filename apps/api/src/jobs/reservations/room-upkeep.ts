@@ -48,7 +48,7 @@ export class RoomUpkeep extends RecurringService {
     const checked = new Map<string, string>();
     for (const { id } of await readReservingDrvms(this.database.unrestricted)) {
       const nodeIds = await this.database.system((tx) => this.#renew(tx, id, checked));
-      await Promise.all(nodeIds.map((nodeId) => this.specs.push(id, nodeId)));
+      await this.specs.pushAll(nodeIds.map((nodeId) => ({ drvmId: id, nodeId })));
     }
     this.#checked = checked;
   }
