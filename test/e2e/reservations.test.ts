@@ -135,7 +135,13 @@ describeAsRoot('A reservation', () => {
     expect((await stack.drvs(...words('run redes-cora echo present'))).stdout).toBe('present\n');
 
     await drvs('reservation remove lab redes');
-    for (const name of students) await untilShown(`drvms/${name}`, { suspended: true, state: 'stopped' });
+    const suspended = { suspended: true, state: 'stopped' };
+    for (const name of ['ana', 'beto']) await untilShown(`drvms/redes-${name}`, suspended);
+    // Cora has just worked, so she keeps the room until another reservation needs it.
+    expect(await get('drvms/redes-cora')).toMatchObject({ state: 'running' });
+    await drvs('reservation set lab next --start now --length 1h --nodes node1,node2 --users pia');
+    await untilShown('drvms/redes-cora', suspended);
+    await drvs('reservation remove lab next');
     await expectEachRanOnce(ids, 'second');
   });
 });

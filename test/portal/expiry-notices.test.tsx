@@ -14,6 +14,13 @@ it('offers a student the files of a deleted DRVM, until the notice is dismissed'
   expect(screen.queryByRole('link')).toBeNull();
 });
 
+it('warns a student before the class ends', async () => {
+  const expiryNotices = [{ kind: 'class', drvm: 'redes-ana', course: 'redes', at, backup: null }];
+  await show(<ExpiryNotices />, { role: 'member', api: { expiryNotices } });
+  const notice = await screen.findByRole('complementary');
+  expect(notice.textContent).toMatch(/room for redes-ana until July 1[56], 2027.*Save your work/);
+});
+
 it('tells a teacher, in Spanish, when the DRVMs of a course are deleted', async () => {
   const expiryNotices = [{ kind: 'ended', drvm: null, course: 'redes', at, backup: null }];
   await show(<ExpiryNotices />, { role: 'member', locale: 'es', api: { expiryNotices } });

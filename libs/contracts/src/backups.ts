@@ -248,11 +248,12 @@ export const FinalBackupView = z.object({
 export type FinalBackupView = z.infer<typeof FinalBackupView>;
 
 export const ExpiryNoticeView = z.object({
-  kind: z.enum(['ending', 'ended', 'deleted']),
+  kind: z.enum(['ending', 'ended', 'deleted', 'class']),
   drvm: z.string().nullable().meta({ description: 'Null in the notice of a course to its teachers' }),
   course: z.string().nullable(),
   at: z.iso.datetime().meta({
-    description: 'By kind: the end of the lease, the deletion, or the removal of the final backup',
+    description:
+      'By kind: the end of the lease, the deletion, the removal of the final backup, or the end of the class',
   }),
   backup: z.uuid().nullable().meta({ description: 'The id of the final backup of a deleted DRVM' }),
 });

@@ -19,6 +19,8 @@ const CLOSE_WITHIN_MS = 5_000;
 const SUSPENDED_POLL_MS = 2_000;
 /** While a call is open for longer, the gateway asks this often whether the primary's node is down. */
 const SLOW_CALL_MS = 3_000;
+/** While a person types, the gateway asks this often whether their class is ending. */
+const CLASS_CHECK_MS = 30_000;
 const WAIT_IN_LINE_MS = 1_000;
 /** Longer than a task's start, and than any call waits by design. */
 const CALL_TIMEOUT_MS = 160_000;
@@ -46,6 +48,9 @@ export class DrvmLink {
   #refreshing: Promise<void> | undefined;
   /** The person has done something that has not reached the DRVM yet. */
   #isWanted = false;
+  #nextClassCheck: Deadline | undefined;
+  /** Each gets the progress of a start, whichever call has caused it. */
+  readonly startWatchers = new Set<(progress: StartProgressView) => void>();
 
   constructor(
     private readonly access: DrvmAccess,
@@ -73,11 +78,11 @@ export class DrvmLink {
   }
 
   /** Resolves when the DRVM runs. */
-  wake(onProgress: (progress: StartProgressView) => void = () => {}): Promise<void> {
+  wake(): Promise<void> {
     const run = async (): Promise<void> => {
       for (await this.refresh(); !this.drvm.isUp; await this.refresh()) {
         const progress = await this.access.advanceStart();
-        onProgress(progress);
+        for (const watcher of this.startWatchers) watcher(progress);
         if (progress.state !== 'ready') await delay(WAIT_IN_LINE_MS, undefined, { signal: this.signal });
       }
     };
@@ -85,6 +90,16 @@ export class DrvmLink {
       this.#waking = undefined;
     });
     return this.#waking;
+  }
+
+  /** @returns the minutes until the DRVM's class ends, if that is near; 0 once it has ended */
+  async minutesOfClass(): Promise<number | undefined> {
+    if (this.#nextClassCheck?.hasPassed !== false) {
+      this.#nextClassCheck = new Deadline(CLASS_CHECK_MS);
+      await this.refresh();
+    }
+    const { classEndsAt } = this.drvm;
+    return classEndsAt && Math.max(0, Math.ceil((classEndsAt - Date.now()) / 60_000));
   }
 
   /** Those who ask meanwhile share the result. */

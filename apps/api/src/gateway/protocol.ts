@@ -37,6 +37,8 @@ export const DrvmFacts = z.object({
   /** That node sends no heartbeats. */
   isPrimaryDown: z.boolean().optional(),
   asker: Asker.optional(),
+  /** The end of the class that it runs in, if that is near or has passed; in ms since 1970. */
+  classEndsAt: z.number().optional(),
 });
 export type DrvmFacts = z.infer<typeof DrvmFacts>;
 

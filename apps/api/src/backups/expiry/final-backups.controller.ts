@@ -15,7 +15,8 @@ export class FinalBackupsController {
 
   @Get('expiry-notices')
   @Endpoint({
-    summary: "List the caller's notices of leases that end, and of DRVMs that are deleted after them",
+    summary:
+      "List the caller's notices of leases and classes that end, and of DRVMs that are deleted after their leases",
     response: listResponse(ExpiryNoticeView),
   })
   async notices(@CurrentActor() actor: Actor): Promise<{ items: ExpiryNoticeView[] }> {

@@ -13,7 +13,8 @@ export class FinalBackupsResolver {
   constructor(private readonly backups: FinalBackupsService) {}
 
   @Query(() => [ExpiryNotice], {
-    description: "The caller's notices of leases that end, and of DRVMs that are deleted after them",
+    description:
+      "The caller's notices of leases and classes that end, and of DRVMs that are deleted after their leases",
   })
   expiryNotices(@Reader() actor: Actor): Promise<ExpiryNoticeView[]> {
     return this.backups.notices(actor);

@@ -9,7 +9,7 @@ import {
   msg,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { byRecipient, leaseNotices } from '../../drvms/leases/lease-notices.js';
+import { byRecipient, classNotices, leaseNotices } from '../../drvms/leases/lease-notices.js';
 import type { FinalBackup, Prisma } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -65,7 +65,7 @@ export class FinalBackupsService {
     });
   }
 
-  /** What the actor has been told by mail, or would have been with an address, while it is still true. */
+  /** The end of the actor's class, and what they have been told by mail, or would have been with an address, while it is still true. */
   async notices(actor: Actor): Promise<ExpiryNoticeView[]> {
     requirePermission(actor, 'drvm:read');
     const { unrestricted: tx } = this.database;
@@ -84,7 +84,8 @@ export class FinalBackupsService {
       ],
     };
     const owned = { OR: [...heldBy(userId), taught] };
-    const told = await byRecipient(tx, [
+    const told = await byRecipient<ExpiryNoticeView['kind']>(tx, [
+      ...(await classNotices(tx, Date.now(), { tenantId, ...drvm })),
       ...(await leaseNotices(tx, Date.now(), { tenantId, ...(!isAdministrator && { drvm }) })),
       ...(await this.#available({ tenantId, ...(!isAdministrator && owned) })).map(deletionNoticeOf),
     ]);

@@ -1,15 +1,17 @@
 import type { ExpiryNoticeView } from '@drvs/contracts';
 
-type Kind = ExpiryNoticeView['kind'];
-type Sentences = Record<Kind, (name: string, at: string) => string>;
+/** The end of a class is too near, and too frequent, for a mail. */
+export type MailedKind = Exclude<ExpiryNoticeView['kind'], 'class'>;
+type MailedNotice = ExpiryNoticeView & { kind: MailedKind };
+type Sentences = Record<MailedKind, (name: string, at: string) => string>;
 
 interface Words {
   greeting: string;
   drvm: Sentences;
   course: Sentences;
   /** What to do about a DRVM's notice. */
-  advice: Record<Kind, string>;
-  courseAdvice: Record<Kind, string>;
+  advice: Record<MailedKind, string>;
+  courseAdvice: Record<MailedKind, string>;
 }
 
 const WORDS: Record<'en' | 'es', Words> = {
@@ -70,10 +72,10 @@ const WORDS: Record<'en' | 'es', Words> = {
 /** Plain text in English and then in Spanish, because an account has no language. Times are in the API's zone. */
 export function leaseMail(
   name: string,
-  notices: readonly ExpiryNoticeView[],
+  notices: readonly MailedNotice[],
   portalUrl: string | null,
 ): { subject: string; body: string } {
-  const sentenceOf = (language: keyof typeof WORDS, { kind, drvm, course, at }: ExpiryNoticeView): string =>
+  const sentenceOf = (language: keyof typeof WORDS, { kind, drvm, course, at }: MailedNotice): string =>
     WORDS[language][drvm === null ? 'course' : 'drvm'][kind](
       drvm ?? course!,
       new Date(at).toLocaleString(language, { dateStyle: 'long', timeStyle: 'long', hourCycle: 'h23' }),

@@ -1,18 +1,22 @@
-/** What people are told before the end of a lease, and before and after the deletion of its DRVM. */
-import type { ExpiryNoticeView } from '@drvs/contracts';
+/** What people are told before the end of a lease or a class, and before and after the deletion of its DRVM. */
+import { capabilitiesOf, type ExpiryNoticeView } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import { deletionTimeOf, WARNINGS_S } from '../model/lease-warnings.js';
+import { classEndRepository } from '../repositories/class-end.repository.js';
 import { leaseRepository } from '../repositories/lease.repository.js';
 import { audiencesOf, type Holding, holdingOf, type Recipient, WITH_OWNERS } from './lease-audience.js';
-import { leaseMail } from './lease-mail.js';
+import { leaseMail, type MailedKind } from './lease-mail.js';
 
 const DAY_MS = 86_400_000;
 /** After a shorter keep period, a reminder would closely follow the notice of the end. */
 const MIN_REMINDED_KEEP_MS = 3 * DAY_MS;
 
-export interface Notice extends Holding, Pick<ExpiryNoticeView, 'kind' | 'backup'> {
+type Kind = ExpiryNoticeView['kind'];
+
+export interface Notice<K extends Kind = MailedKind> extends Holding, Pick<ExpiryNoticeView, 'backup'> {
+  kind: K;
   /** The end, the deletion or the removal of the backup, by `kind`. */
   at: Date;
   /** The course's staff have had this notice. */
@@ -48,6 +52,29 @@ export async function leaseNotices(
       const key = `${isReminder ? 'reminder' : kind} ${at.toISOString()}`;
       return { ...holdingOf(drvm), drvmId, kind, at, backup: null, key, isSent: notice === key };
     });
+}
+
+/** The notices of the DRVMs that may be suspended because their class ends. Only their students get them. */
+export async function classNotices(
+  tx: Transaction,
+  nowMs: number,
+  where: Prisma.DrvmWhereInput,
+): Promise<Notice<'class'>[]> {
+  const ends = await classEndRepository.near(tx, nowMs);
+  if (ends.size === 0) return [];
+  const drvms = await tx.drvm.findMany({
+    where: { ...where, id: { in: [...ends.keys()] }, wantedState: 'running' },
+    include: WITH_OWNERS,
+  });
+  return drvms
+    .filter(({ dvos }) => capabilitiesOf(dvos).suspension)
+    .map((drvm) => ({
+      ...holdingOf(drvm),
+      kind: 'class',
+      at: ends.get(drvm.id)!,
+      backup: null,
+      isKnownToStaff: true,
+    }));
 }
 
 /** Mails the notices that have not been sent. The caller holds the lock of the lease loop. */
@@ -87,16 +114,17 @@ export async function mailNotices(
 }
 
 /** A course's staff get one notice of each kind for the course, with its earliest time. */
-export async function byRecipient(
+export async function byRecipient<K extends Kind>(
   tx: Transaction,
-  notices: readonly Notice[],
-): Promise<Map<Recipient, ExpiryNoticeView[]>> {
+  notices: readonly Notice<K>[],
+): Promise<Map<Recipient, (ExpiryNoticeView & { kind: K })[]>> {
+  type View = ExpiryNoticeView & { kind: K };
   if (notices.length === 0) return new Map();
   const audienceOf = await audiencesOf(tx, notices);
-  const told = new Map<Recipient, Map<string, ExpiryNoticeView>>();
-  const tell = (people: Recipient[], subject: string, view: ExpiryNoticeView): void => {
+  const told = new Map<Recipient, Map<string, View>>();
+  const tell = (people: Recipient[], subject: string, view: View): void => {
     for (const person of people) {
-      const own = told.get(person) ?? new Map<string, ExpiryNoticeView>();
+      const own = told.get(person) ?? new Map<string, View>();
       const key = `${view.kind} ${subject}`;
       if (!own.has(key)) told.set(person, own.set(key, view));
     }

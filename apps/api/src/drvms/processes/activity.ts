@@ -1,5 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
+import { classEndRepository } from '../repositories/class-end.repository.js';
 import { leaseRepository } from '../repositories/lease.repository.js';
 
 /** Well below the shortest idle time of a lease. */
@@ -17,8 +18,10 @@ export class Activity {
     if (this.#recent.has(drvmId)) return;
     this.#recent.add(drvmId);
     setTimeout(() => this.#recent.delete(drvmId), RECORD_EVERY_MS).unref();
-    leaseRepository
-      .setIdleSince(this.database.unrestricted, drvmId, null)
-      .catch(({ message }: Error) => this.#logger.warn(`activity was not recorded: ${message}`));
+    const { unrestricted } = this.database;
+    Promise.all([
+      leaseRepository.setIdleSince(unrestricted, drvmId, null),
+      classEndRepository.noteActivity(unrestricted, drvmId),
+    ]).catch(({ message }: Error) => this.#logger.warn(`activity was not recorded: ${message}`));
   }
 }

@@ -27,6 +27,7 @@ interface Parties {
 
 /** What a class should have of one slice now. */
 export interface ClassRoom extends Parties, Size {
+  endsAt: Date;
   isLenderRunning: boolean;
   /** To all classes together. */
   lendable: Size;
@@ -35,6 +36,8 @@ export interface ClassRoom extends Parties, Size {
 /** Its size is what the lender's limit lacks. */
 export interface ClassLoan extends Parties, Size {
   id: string;
+  /** The end of its class. */
+  endsAt: Date;
   /** What the lender has confirmed, and DRVMs may start on. */
   granted: Size;
   used: Size;
@@ -58,6 +61,7 @@ const isWithin = (a: Size, b: Size): boolean => a.cpuMilli <= b.cpuMilli && a.me
 const readLoans = (tx: Transaction, drvmId: string | null = null): Promise<ClassLoan[]> => tx.$queryRaw`
   SELECT id::text, lender_slice_id::text AS "lenderSliceId", lender_drvm_id::text AS "lenderDrvmId",
     node_id::text AS "nodeId", course_id::text AS "courseId", cpu_milli AS "cpuMilli", memory_mib AS "memoryMiB",
+    ends_at AS "endsAt",
     json_build_object('cpuMilli', granted_cpu_milli, 'memoryMiB', granted_memory_mib) AS granted,
     (SELECT json_build_object('cpuMilli', coalesce(sum(s.cpu_milli), 0), 'memoryMiB', coalesce(sum(s.memory_mib), 0))
       FROM slice s WHERE s.class_loan_id = l.id) AS used
@@ -125,9 +129,14 @@ export class ClassLoans {
     await this.#push(loan);
   }
 
+  async setEnd({ id }: ClassLoan, endsAt: Date): Promise<void> {
+    await this.database.unrestricted
+      .$executeRaw`UPDATE class_loan SET ends_at = ${endsAt} WHERE id = ${id}::uuid`;
+  }
+
   /** The loan never falls below what runs on it, and ends when that is nothing. */
-  #write(parties: Parties, wanted: Size, granted: Size): Promise<void> {
-    const { lenderSliceId, lenderDrvmId, nodeId, courseId } = parties;
+  #write(parties: ClassRoom | ClassLoan, wanted: Size, granted: Size): Promise<void> {
+    const { lenderSliceId, lenderDrvmId, nodeId, courseId, endsAt } = parties;
     return this.database.system(async (tx) => {
       await lockInventories(tx, [nodeId]);
       const before = (await readLoans(tx)).find(
@@ -138,8 +147,8 @@ export class ClassLoans {
         await tx.$executeRaw`DELETE FROM class_loan WHERE lender_slice_id = ${lenderSliceId}::uuid AND course_id = ${courseId}::uuid`;
       else
         await tx.$executeRaw`
-          INSERT INTO class_loan (lender_slice_id, lender_drvm_id, node_id, course_id, cpu_milli, memory_mib, granted_cpu_milli, granted_memory_mib)
-          VALUES (${lenderSliceId}::uuid, ${lenderDrvmId}::uuid, ${nodeId}::uuid, ${courseId}::uuid, ${size.cpuMilli}, ${size.memoryMiB}, ${granted.cpuMilli}, ${granted.memoryMiB})
+          INSERT INTO class_loan (lender_slice_id, lender_drvm_id, node_id, course_id, cpu_milli, memory_mib, granted_cpu_milli, granted_memory_mib, ends_at)
+          VALUES (${lenderSliceId}::uuid, ${lenderDrvmId}::uuid, ${nodeId}::uuid, ${courseId}::uuid, ${size.cpuMilli}, ${size.memoryMiB}, ${granted.cpuMilli}, ${granted.memoryMiB}, ${endsAt})
           ON CONFLICT (lender_slice_id, course_id) DO UPDATE SET cpu_milli = excluded.cpu_milli, memory_mib = excluded.memory_mib,
             granted_cpu_milli = excluded.granted_cpu_milli, granted_memory_mib = excluded.granted_memory_mib`;
       if (!before || !isWithin(before, size) || !isWithin(size, before))

@@ -11,6 +11,7 @@ import { type Application, ApplicationName, builtInApplication, DrvsError, msg }
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import { isNavigation } from '../../platform/http/browser-requests.js';
 import { suspendedError } from '../../platform/resources/suspended-error.js';
+import { classWarningOf } from '../class-warning.js';
 import { DrvmLink } from '../drvm-link.js';
 import { DrvmStream } from '../drvm-stream.js';
 import {
@@ -77,7 +78,9 @@ export class ApplicationVisit {
     }
     if (pages && request.url === MEMORY_KILLS_PATH) {
       const instance = { name: ApplicationName.parse(this.name), user: this.link.user };
-      return sendMemoryKills(response, (await this.link.call('application.memoryKills', instance)).result);
+      const { result } = await this.link.call('application.memoryKills', instance);
+      const classWarning = classWarningOf(await this.link.minutesOfClass());
+      return sendMemoryKills(response, { ...result, classWarning });
     }
     const isPage = request.method === 'GET' && pages?.test(request.url!);
     const sent = this.#send(request, {

@@ -1,10 +1,11 @@
 /**
  * A script for an application's page. It requests its own URL again when a person types, clicks or scrolls, and then
  * tells them if a process of theirs was killed for lack of memory: the application only says that its kernel has died.
- * It also asks once for a restart when the software environment has changed.
+ * It also asks once for a restart when the software environment has changed, and warns before a class ends.
  */
 
 import type { ServerResponse } from 'node:http';
+import type { ClassWarning } from '../class-warning.js';
 
 export const PRESENCE_PATH = '/.drvs/presence.js';
 export const MEMORY_KILLS_PATH = '/.drvs/memory-kills';
@@ -18,7 +19,7 @@ const NOTICES = {
   es: 'DRVS: se terminó un proceso suyo, por ejemplo un kernel, porque se agotó la memoria. Cierre otros cuadernos, use menos datos a la vez o consiga más memoria: un trabajo más grande si esto se ejecuta como trabajo o, si no, una DRVM más grande.',
 };
 const SCRIPT = `{
-  let next = 0, kills, timer, wasOutdated;
+  let next = 0, kills, timer, wasOutdated, classStage;
   const tell = (texts) => {
     document.getElementById('drvs-notice')?.remove();
     const notice = document.body.appendChild(document.createElement('div'));
@@ -35,10 +36,12 @@ const SCRIPT = `{
     timer = undefined;
     const response = await fetch('${MEMORY_KILLS_PATH}');
     if (!response.ok) return;
-    const { count, isOutdated } = await response.json();
+    const { count, isOutdated, classWarning } = await response.json();
     if (isOutdated && !wasOutdated) tell(${JSON.stringify(RESTART_NOTICES)});
     if (count > kills) tell(${JSON.stringify(NOTICES)});
-    [kills, wasOutdated] = [count, isOutdated];
+    if (classWarning && classWarning.stage !== classStage)
+      tell({ en: 'DRVS: ' + classWarning.en, es: 'DRVS: ' + classWarning.es });
+    [kills, wasOutdated, classStage] = [count, isOutdated, classWarning?.stage];
   };
   const report = () => {
     timer ??= setTimeout(check, 3000);
@@ -59,5 +62,7 @@ function send(response: ServerResponse, type: string, text: string): void {
 export const sendPresenceScript = (response: ServerResponse): void =>
   send(response, 'text/javascript', SCRIPT);
 
-export const sendMemoryKills = (response: ServerResponse, kills: { count: number }): void =>
-  send(response, 'application/json', JSON.stringify(kills));
+export const sendMemoryKills = (
+  response: ServerResponse,
+  kills: { count: number; classWarning?: ClassWarning },
+): void => send(response, 'application/json', JSON.stringify(kills));

@@ -1,7 +1,8 @@
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
-import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
+import { DrvsError, LoginFrame, loginFrame, type StartProgressView } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
+import { type ClassWarning, classWarningOf } from '../class-warning.js';
 import { toClientError } from '../client-error.js';
 import { DrvmLink, hasStopped } from '../drvm-link.js';
 import { DrvmStream } from '../drvm-stream.js';
@@ -143,6 +144,7 @@ export class ShellChannel {
     if (this.#terminal && this.#terminal !== terminal)
       this.#control(LoginFrame.resize, [this.#terminal.rows, this.#terminal.columns]);
     sendInput(link, program.subsystem ? this.#withinDiskLimit(link, channel, stream) : channel, stream);
+    if (terminal) this.#warnOfClassEnd(link, channel);
     for await (const { type, body } of loginFrames(stream)) {
       if (type === LoginFrame.exit) return body.readUInt32BE();
       // A clock on a terminal is nobody, but a command's output may be a download.
@@ -162,15 +164,37 @@ export class ShellChannel {
     return channel.pipe(limit).on('error', (error) => stream.destroy(error));
   }
 
+  /** A terminal also shows the later starts, as when a key resumes a DRVM that must wait for room. */
   async #wake(link: DrvmLink, channel: ServerChannel): Promise<void> {
     let shown = '';
-    link.noteActivity();
-    await link.wake(({ state, position }) => {
+    const watcher = ({ state, position }: StartProgressView): void => {
       const text = `${link.drvm.name} ${position === null ? 'is starting' : `waits for room, at place ${position} in the line`}`;
-      if (text !== shown && state !== 'ready' && (this.#terminal || position !== null))
-        this.#say(channel, text);
+      // A quick resume must not write over the screen of a running program.
+      const isWorthSaying = position !== null || (this.#terminal && !this.#stream);
+      if (text !== shown && state !== 'ready' && isWorthSaying) this.#say(channel, text);
       shown = text;
-    });
+    };
+    this.o.signal.throwIfAborted();
+    link.startWatchers.add(watcher);
+    this.o.signal.addEventListener('abort', () => link.startWatchers.delete(watcher));
+    link.noteActivity();
+    await link.wake();
+    if (!this.#terminal) link.startWatchers.delete(watcher);
+  }
+
+  #warnOfClassEnd(link: DrvmLink, channel: ServerChannel): void {
+    let shown: ClassWarning['stage'] | undefined;
+    const warn = (warning?: ClassWarning): void => {
+      if (warning && warning.stage !== shown) this.#say(channel, warning.en);
+      shown = warning?.stage;
+    };
+    // A refusal by the API also ends the session, which reports it.
+    channel.on('data', () =>
+      link
+        .minutesOfClass()
+        .then(classWarningOf)
+        .then(warn, () => {}),
+    );
   }
 }
 

@@ -12,12 +12,16 @@ import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { FirstUse } from '../../drvms/lifecycle/first-use.js';
 import { type DrvmRow, isUp } from '../../drvms/model/drvm-view.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
+import { classEndRepository } from '../../drvms/repositories/class-end.repository.js';
 import type { DrvmAccess } from '../../gateway/drvm-link.js';
 import type { DrvmFacts, SessionMethod } from '../../gateway/protocol.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
 
 /** One person's use of a DRVM, as the API serves it to a gateway. */
 export class DrvmUse implements DrvmAccess {
+  #classEnd: Date | undefined;
+
   constructor(
     readonly uses: DrvmUses,
     readonly actor: Actor,
@@ -39,11 +43,16 @@ export class DrvmUse implements DrvmAccess {
       primary: primary?.node.name ?? '',
       isPrimaryDown: primary && sliceStateOf(primary, primary.node) === 'down',
       asker: this.uses.primary.askerOf(this.row),
+      classEndsAt: this.#classEnd?.getTime(),
     };
   }
 
   async refresh(): Promise<void> {
     this.row = await this.uses.primary.find(this.actor, this.row.id, 'use');
+    const { id, slices } = this.row;
+    this.#classEnd = slices.some(({ classLoanId }) => classLoanId)
+      ? (await classEndRepository.near(this.uses.database.unrestricted, Date.now(), id)).get(id)
+      : undefined;
   }
 
   advanceStart(): Promise<StartProgressView> {
@@ -71,6 +80,7 @@ export class DrvmUses {
     readonly primary: PrimaryService,
     readonly firstUse: FirstUse,
     readonly agents: AgentsService,
+    readonly database: Database,
   ) {}
 
   /** @throws DrvsError unless the actor may use the DRVM, and its kind has logins */

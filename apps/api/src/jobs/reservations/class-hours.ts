@@ -2,7 +2,8 @@
  * Holds the classes of courses' reservations. One API process does this, and each round starts from the database.
  *
  * The queue empties the room by itself. Shortly before the hour its slices lend that room to the course, and the
- * students' DRVMs start on it. Afterwards each goes on in room of its own if there is any, or is suspended.
+ * students' DRVMs start on it. Afterwards each goes on in room of its own if there is any, or is suspended
+ * once its student has stopped working.
  */
 import { type AdvanceReservation, capabilitiesOf, DrvsError } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
@@ -16,6 +17,7 @@ import { LedgerSession } from '../../platform/background-jobs/ledger-session.js'
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
+import { dismissalOf } from './class-overtime.js';
 import { offerToClasses, seatedIn } from './reservation-rooms.js';
 import { readReservingDrvms } from './room-upkeep.js';
 
@@ -29,10 +31,12 @@ const START_AGAIN_MS = 10_000;
 /** Refusals that pass by themselves. */
 const EXPECTED = ['OperationUnderWay', 'StateConflict', 'InsufficientResources', 'QuotaExceeded', 'NotFound'];
 
-interface Class {
+/** A reservation's occurrence that has begun, or is about to. */
+interface Opening {
   readonly lenderDrvmId: string;
   readonly reservation: AdvanceReservation;
   readonly opensAt: number;
+  readonly endsAt: number;
 }
 
 const keyOf = ({ lenderSliceId, courseId }: ClassRoom | ClassLoan): string => `${lenderSliceId} ${courseId}`;
@@ -61,12 +65,13 @@ export class ClassHours extends RecurringService {
   async #round(): Promise<void> {
     if (!(await this.loans.hasWork()) || !(await this.session.lead(LOCK))) return;
     for (const [key, retry] of this.#retries) if (retry.hasPassed) this.#retries.delete(key);
-    const classes = await this.#classesNow();
+    const openings = await this.#openNow();
+    const classes = openings.filter(({ reservation }) => reservation.courseId !== undefined);
     const wanted = await this.#roomsOf(classes);
     // What shrinks comes first, since the next class may need the same room.
     for (const loan of await this.loans.open()) {
       await this.loans.shrink(loan, wanted.get(keyOf(loan)));
-      if (!(await this.#mayGoOn(loan, classes))) await this.#dismiss(loan);
+      await this.#review(loan, openings);
     }
     await Promise.all(
       Map.groupBy(wanted.values(), ({ lenderSliceId }) => lenderSliceId)
@@ -79,25 +84,26 @@ export class ClassHours extends RecurringService {
       await this.#startDrvms(each);
   }
 
-  async #classesNow(): Promise<Class[]> {
+  async #openNow(): Promise<Opening[]> {
     const now = Date.now();
     return (await readReservingDrvms(this.database.unrestricted)).flatMap(({ id, reservations }) =>
       reservations.flatMap((reservation) => {
-        const next = reservation.courseId === undefined ? undefined : nextOccurrenceOf(reservation, now);
+        const next = nextOccurrenceOf(reservation, now);
         if (next === undefined || next.startsAt - EARLY_MS > now) return [];
         return {
           lenderDrvmId: id,
           reservation,
           opensAt: Math.max(next.startsAt - EARLY_MS, reservation.since),
+          endsAt: next.endsAt,
         };
       }),
     );
   }
 
   /** A slice that has released its resources has nothing to lend. */
-  async #roomsOf(classes: readonly Class[]): Promise<Map<string, ClassRoom>> {
+  async #roomsOf(classes: readonly Opening[]): Promise<Map<string, ClassRoom>> {
     const wanted = new Map<string, ClassRoom>();
-    for (const { lenderDrvmId, reservation } of classes) {
+    for (const { lenderDrvmId, reservation, endsAt } of classes) {
       const slices = await this.database.unrestricted.slice.findMany({
         where: { drvmId: lenderDrvmId, isReleased: false, leaving: false, parking: null },
         include: { node: { select: { name: true } }, drvm: { select: { wantedState: true } } },
@@ -110,6 +116,7 @@ export class ClassHours extends RecurringService {
           lenderDrvmId,
           nodeId: slice.nodeId,
           courseId: reservation.courseId!,
+          endsAt: new Date(endsAt),
           isLenderRunning: slice.drvm.wantedState === 'running',
           lendable: offerToClasses(slice),
           cpuMilli: 0,
@@ -124,7 +131,7 @@ export class ClassHours extends RecurringService {
   }
 
   /** Each DRVM is started once, so that a student can stop theirs. */
-  async #startDrvms({ reservation, opensAt }: Class): Promise<void> {
+  async #startDrvms({ reservation, opensAt }: Opening): Promise<void> {
     const { unrestricted } = this.database;
     if (!(await this.loans.isGrantedTo(reservation.courseId!))) return;
     const isDecided = {
@@ -144,27 +151,55 @@ export class ClassHours extends RecurringService {
   }
 
   /** During its class, DRVMs stay on a loan for as long as the lender holds that room, also on a node that is cordoned. */
-  async #mayGoOn({ courseId, lenderSliceId, used }: ClassLoan, classes: readonly Class[]): Promise<boolean> {
-    if (!classes.some(({ reservation }) => reservation.courseId === courseId)) return false;
+  async #review(loan: ClassLoan, openings: readonly Opening[]): Promise<void> {
+    const own = openings.filter(({ reservation }) => reservation.courseId === loan.courseId);
+    // A class also ends when its reservation is removed or changed.
+    const endsAt =
+      own.length > 0
+        ? Math.max(...own.map((each) => each.endsAt))
+        : Math.min(loan.endsAt.getTime(), Date.now());
+    if (endsAt !== loan.endsAt.getTime()) await this.loans.setEnd(loan, new Date(endsAt));
     const lender = await this.database.unrestricted.slice.findFirst({
-      where: { id: lenderSliceId, isReleased: false },
+      where: { id: loan.lenderSliceId, isReleased: false },
+      include: { node: { select: { name: true } } },
     });
-    return lender !== null && used.memoryMiB <= offerToClasses(lender).memoryMiB;
+    if (lender === null || loan.used.memoryMiB > offerToClasses(lender).memoryMiB)
+      return this.#dismiss(loan, null);
+    if (own.length > 0) return;
+    // A reservation that was open before the end has room of its own.
+    const isFollowed = openings.some(
+      ({ lenderDrvmId, reservation, opensAt }) =>
+        lenderDrvmId === loan.lenderDrvmId &&
+        opensAt >= endsAt - EARLY_MS &&
+        reservation.rooms.some(({ node }) => node === lender.node.name),
+    );
+    await this.#dismiss(loan, isFollowed ? null : new Date(endsAt));
   }
 
-  /** Takes the students' DRVMs off a loan. */
-  async #dismiss(loan: ClassLoan): Promise<void> {
+  /**
+   * Takes the students' DRVMs off a loan.
+   * @param endedAt the class's end; null if the room is needed at once
+   */
+  async #dismiss(loan: ClassLoan, endedAt: Date | null): Promise<void> {
     const borrowers = await this.database.unrestricted.drvm.findMany({
       where: { slices: { some: { classLoanId: loan.id } }, wantedState: 'running' },
-      select: { id: true, dvos: true },
+      select: {
+        id: true,
+        dvos: true,
+        seat: { select: { activeAt: true } },
+        slices: { select: { processes: true } },
+      },
     });
-    for (const { id, dvos } of borrowers) {
+    for (const { id, dvos, seat, slices } of borrowers) {
       if (await this.database.system((tx) => claimOwnRoom(tx, id))) continue;
-      await this.#attempt(`end ${id}`, SUSPEND_AGAIN_MS, () =>
-        capabilitiesOf(dvos).suspension
-          ? this.commands.suspend(SYSTEM, id, null)
-          : this.commands.stop(SYSTEM, id, null),
-      );
+      const borrower = {
+        activeAt: seat?.activeAt ?? null,
+        canSuspend: capabilitiesOf(dvos).suspension,
+        hasPrograms: slices.some(({ processes }) => processes > 0),
+      };
+      const action = dismissalOf(borrower, endedAt, Date.now());
+      if (action !== 'wait')
+        await this.#attempt(`end ${id}`, SUSPEND_AGAIN_MS, () => this.commands[action](SYSTEM, id, null));
     }
   }
 
