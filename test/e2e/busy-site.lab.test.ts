@@ -1,11 +1,59 @@
-import { test } from '@jest/globals';
+// The busy site as a university's queue. The cases run in this order, while the same jobs and sessions last.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { afterAll, expect, jest, test } from '@jest/globals';
+import { startLinuxStack } from '../support/linux-stack.js';
+import { writeMockGpus } from '../support/mock-gpu.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { expectUnnoticedMaintenance } from './busy-site/maintenance.js';
-import { setUpBusySite } from './busy-site/site.js';
-import { SLOW_MS, stack } from './interactive/site.js';
+import { expectSameJobsRun, expectSessions, jobs, setUpBusySite } from './busy-site/site.js';
+import { foundUniversity } from './busy-site/university.js';
+import { expectWeeklyClass } from './busy-site/weekly-class.js';
+import { rest, run, SLOW_MS } from './interactive/site.js';
+import { drvs, outputOf, until, untilJob, untilOutput } from './people/lab.js';
+
+jest.setTimeout(SLOW_MS);
+
+const SMALL_WORK = 'echo started; until [ -e ~/go ]; do sleep 1; done; echo ended';
+/** The admitted departments' jobs, each with the only node that it allows. */
+const small = [
+  { user: 'dario', options: '-p quimica', node: 'node2', id: '' },
+  { user: 'eva', options: '-C ib', node: 'node1', id: '' },
+];
+let cdi: string;
+
+const ssh = (user, line) => run(`ssh lab@drvs bash <<'END'\n${line}\nEND`, user);
+const sbatch = async (user, options, commands) =>
+  (await ssh(user, `sbatch --parsable --open-mode=append ${options} --wrap '${commands}'`)).trim();
+
+function start() {
+  cdi = mkdtempSync(`${tmpdir()}/drvs-cdi-`);
+  writeMockGpus(cdi);
+  return startLinuxStack(2, { DRVS_SSH_PORT: '0', DRVS_CDI: cdi });
+}
+
+async function prepare() {
+  await foundUniversity();
+  for (const job of small) {
+    job.id = await sbatch(job.user, `--mem=30 ${job.options}`, SMALL_WORK);
+    await untilOutput(job.user, job.id, 'started');
+  }
+}
 
 async function restartAgent(node) {
-  for (const power of ['off', 'on']) await stack.json('node', 'power', power, node);
+  for (const power of ['off', 'on']) await drvs(`node power ${power} ${node}`);
+}
+
+async function untilSameJobsRun() {
+  await until('the saved jobs run again', () => expectSameJobsRun().then(() => true));
+  for (const { id } of small) await untilJob(id, { state: 'RUNNING' });
+  await expectSessions();
+}
+
+async function nodesVisitedBy(id) {
+  const { nodes } = await untilJob(id, { state: 'COMPLETED', restarts: 0 });
+  const { moves } = await rest('GET', `drvms/lab/jobs/${id}/report`);
+  return [...new Set([...nodes, ...moves.flatMap(({ from, to }) => [from, to ?? from])])];
 }
 
 describeAsRoot('A full, busy site', () => {
@@ -14,12 +62,53 @@ describeAsRoot('A full, busy site', () => {
     'busybox',
     'squashfs',
     'openmpi',
-  )('on two local nodes', () => {
-    setUpBusySite();
-    test(
-      'is maintained during backups: each job starts once, and no session ends',
-      () => expectUnnoticedMaintenance(restartAgent),
-      SLOW_MS,
-    );
+  )('of three departments on two local nodes', () => {
+    setUpBusySite({ start, prepare, options: { mpi: '-p long', container: '--exclude=node1' } });
+    afterAll(() => rmSync(cdi, { recursive: true }));
+
+    test('has the partitions and shares of the imported files', async () => {
+      expect(await ssh('eva', 'sinfo -h -o "%P %N"')).toBe(
+        'short* node[1-2]\nlong node[1-2]\ngpu node2\nquimica node2\n',
+      );
+      expect(await ssh('eva', 'sbatch -p quimica --wrap true 2>&1 || true')).toContain('Invalid account');
+      const shares = (await drvs('project list lab')).map((each) => [each.name, each.shares]);
+      expect(Object.fromEntries(shares)).toMatchObject({ fisica: 50, quimica: 30, biologia: 20 });
+    });
+
+    test('lets the owner of a node pass the jobs that fill it', async () => {
+      const id = await sbatch('dario', '-p quimica --mem=500', 'true');
+      await untilJob(id, { state: 'COMPLETED', nodes: ['node2'] });
+      await untilSameJobsRun();
+    });
+
+    test('gives a weekly class its room, and warns its students before the end', async () => {
+      await expectWeeklyClass();
+      await untilSameJobsRun();
+    });
+
+    test('is maintained during backups: each job starts once, and no session ends', () =>
+      expectUnnoticedMaintenance(restartAgent));
+
+    test('has kept each job on the nodes that it allows', async () => {
+      expect(await nodesVisitedBy(jobs.container)).toEqual(['node2']);
+      for (const { user, id, node } of small) {
+        await ssh(user, 'touch go');
+        expect(await nodesVisitedBy(id)).toEqual([node]);
+        expect(await outputOf(user, id)).toBe('started\nended\n');
+      }
+    });
+
+    test('still has the GPU of the imported type', async () => {
+      const id = await sbatch('eva', '-p gpu --gres=gpu:a100:1 --mem=100', 'echo /dev/nvidia0*');
+      await untilJob(id, { state: 'COMPLETED', nodes: ['node2'] });
+      expect(await outputOf('eva', id)).toBe('/dev/nvidia0\n');
+    });
+
+    test('keeps each department’s record to itself', async () => {
+      const { jobs: listed } = JSON.parse(await ssh('dario', 'sacct -a --json'));
+      expect(new Set(listed.map(({ user, account }) => `${user} ${account}`))).toEqual(
+        new Set(['dario quimica']),
+      );
+    });
   });
 });

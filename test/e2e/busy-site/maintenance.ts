@@ -19,7 +19,8 @@ export async function expectUnnoticedMaintenance(reboot, backupIntervalMs = 0) {
   const maintenance = maintain(reboot).finally(() => over.abort());
   const [{ error, result }] = await Promise.all([maintenance, backups]);
   expect(error).toBeNull();
-  for (const { drained } of result.nodes) expect(drained.parked[0].savedJobs).not.toEqual([]);
+  for (const { drained } of result.nodes)
+    expect(drained.parked.flatMap(({ savedJobs }) => savedJobs)).not.toEqual([]);
   await expectSessions();
   await expectSameJobsRun();
   await expectResults();

@@ -19,7 +19,7 @@ const ARRAY = [1, 2, 3, 4];
 const HOLD = '/home/shared/hold';
 const LOCAL_MPI = 'mpicc -o mpi-squares mpi-squares.c; PATH=$PWD:$PATH';
 
-const jobs = {};
+export const jobs = {};
 let shells = [];
 let notebook: Awaited<ReturnType<Awaited<ReturnType<typeof enter>>['socket']>>;
 let turn = 0;
@@ -43,18 +43,30 @@ async function untilRunning(user, id) {
   ]);
 }
 
+async function addColleagues() {
+  for (const name of ['carla', 'dario', 'eva']) await addPerson(name);
+}
+
 /**
  * @param start starts other nodes than local ones
  * @param mpi shell commands that put `mpi-squares` on the path
  * @param pollSeconds how often the container job starts programs to look for HOLD
+ * @param prepare adds carla, dario and eva, before any work starts
+ * @param options more options of sbatch, for the jobs `mpi` and `container`
  */
-export function setUpBusySite({ start, mpi = LOCAL_MPI, pollSeconds = 1 } = {}) {
+export function setUpBusySite({
+  start,
+  mpi = LOCAL_MPI,
+  pollSeconds = 1,
+  prepare = addColleagues,
+  options,
+} = {}) {
   setUpSite(
     `drvm create lab --tenant fisica --dvos linux --accounts personal --cpu 8 --memory ${2 * SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
     start,
   );
   beforeAll(async () => {
-    for (const name of ['carla', 'dario', 'eva']) await addPerson(name);
+    await prepare();
     for (const node of NODES) {
       const { capacity } = await rest('GET', `nodes/${node}`);
       await stack.json(
@@ -66,15 +78,15 @@ export function setUpBusySite({ start, mpi = LOCAL_MPI, pollSeconds = 1 } = {}) 
       );
     }
     await uploadPrograms();
-    await occupy(mpi, pollSeconds);
+    await occupy(mpi, pollSeconds, options);
   }, SLOW_MS);
 }
 
 /** Opens the sessions and fills the queue. */
-export async function occupy(mpi = LOCAL_MPI, pollSeconds = 1) {
+export async function occupy(mpi = LOCAL_MPI, pollSeconds = 1, options = { mpi: '', container: '' }) {
   await run(`ssh lab@drvs touch ${HOLD}`);
   await openSessions();
-  await fillQueue(mpi, pollSeconds);
+  await fillQueue(mpi, pollSeconds, options);
 }
 
 async function uploadPrograms() {
@@ -102,17 +114,21 @@ export async function openSessions() {
   await expectSessions();
 }
 
-async function fillQueue(mpi, pollSeconds) {
+async function fillQueue(mpi, pollSeconds, more) {
   const queue = (user, options, commands) =>
     submit(user, `--open-mode=append ${options}`, `echo started\n${commands}`);
-  jobs.mpi = await queue('ana', '-N 2 --mem=250', `${mpi}; srun --mpi=pmix mpi-squares 1 1000 ${HOLD}`);
+  jobs.mpi = await queue(
+    'ana',
+    `-N 2 --mem=250 ${more.mpi}`,
+    `${mpi}; srun --mpi=pmix mpi-squares 1 1000 ${HOLD}`,
+  );
   await untilRunning('ana', jobs.mpi);
   const inside = `seq 1000 >/tmp/inner; exec 3>/out/log; echo before >&3; echo running
     while ls /home/shared | grep -q hold; do sleep ${pollSeconds}; done
     wc -l </tmp/inner; echo after >&3; cat /in/word /word; touch /in/new 2>/dev/null || echo read-only`;
   jobs.container = await queue(
     'beto',
-    '--mem=600 --tmp=100',
+    `--mem=600 --tmp=100 ${more.container}`,
     `seq 500 >/tmp/outer; mkdir -p 'my input' results; echo folder >'my input/word'; echo file >word
     cat >inside <<'END'\n${inside}\nEND
     apptainer exec -B 'my input:/in:ro,results:/out,word:/word' tool.sif sh inside; wc -l </tmp/outer; cat results/log`,

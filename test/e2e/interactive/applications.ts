@@ -6,11 +6,11 @@ import { beforeAll, expect, test } from '@jest/globals';
 import { eventually } from '../../support/stack.js';
 import { rest, run, stack, tokens, WAIT_MS } from './site.js';
 
-const ticketFor = async (application, user = 'ana') =>
+const ticketFor = async (application, user = 'ana', drvm = 'lab') =>
   new URL(
     await eventually(
       'it is ready',
-      async () => (await rest('POST', `drvms/lab/applications/${application}`, undefined, user)).url,
+      async () => (await rest('POST', `drvms/${drvm}/applications/${application}`, undefined, user)).url,
       WAIT_MS,
     ),
   );
@@ -31,8 +31,8 @@ async function get(...args: Parameters<typeof send>) {
   return { status: response.statusCode, headers: response.headers, text: await text(response) };
 }
 
-export async function enter(application, user?) {
-  const url = await ticketFor(application, user);
+export async function enter(application, user?, drvm?) {
+  const url = await ticketFor(application, user, drvm);
   const cookie = (await get(url, url.pathname + url.search)).headers['set-cookie'][0].split(';')[0];
   return {
     url,
