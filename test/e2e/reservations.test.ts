@@ -139,7 +139,7 @@ describeAsRoot('A reservation', () => {
     for (const name of ['ana', 'beto']) await untilShown(`drvms/redes-${name}`, suspended);
     // Cora has just worked, so she keeps the room until another reservation needs it.
     expect(await get('drvms/redes-cora')).toMatchObject({ state: 'running' });
-    await drvs('reservation set lab next --start now --length 1h --nodes node1,node2 --users pia');
+    await drvs('reservation set lab next --start now --length 1h --nodes node1,node2 --users ana');
     await untilShown('drvms/redes-cora', suspended);
     await drvs('reservation remove lab next');
     await expectEachRanOnce(ids, 'second');

@@ -21,6 +21,8 @@ const SUSPENDED_POLL_MS = 2_000;
 const SLOW_CALL_MS = 3_000;
 /** While a person types, the gateway asks this often whether their class is ending. */
 const CLASS_CHECK_MS = 30_000;
+/** By this time after a class, a DRVM has got room of its own if there is any. */
+const CLASS_SETTLED_MS = 10_000;
 const WAIT_IN_LINE_MS = 1_000;
 /** Longer than a task's start, and than any call waits by design. */
 const CALL_TIMEOUT_MS = 160_000;
@@ -49,6 +51,7 @@ export class DrvmLink {
   /** The person has done something that has not reached the DRVM yet. */
   #isWanted = false;
   #nextClassCheck: Deadline | undefined;
+  #classCheckedAt = 0;
   /** Each gets the progress of a start, whichever call has caused it. */
   readonly startWatchers = new Set<(progress: StartProgressView) => void>();
 
@@ -92,14 +95,17 @@ export class DrvmLink {
     return this.#waking;
   }
 
-  /** @returns the minutes until the DRVM's class ends, if that is near; 0 once it has ended */
+  /** @returns the minutes until the DRVM's class ends, if that is near; 0 once it has ended and left the DRVM no room */
   async minutesOfClass(): Promise<number | undefined> {
     if (this.#nextClassCheck?.hasPassed !== false) {
       this.#nextClassCheck = new Deadline(CLASS_CHECK_MS);
       await this.refresh();
+      this.#classCheckedAt = Date.now();
     }
     const { classEndsAt } = this.drvm;
-    return classEndsAt && Math.max(0, Math.ceil((classEndsAt - Date.now()) / 60_000));
+    if (classEndsAt === undefined) return undefined;
+    if (this.#classCheckedAt > classEndsAt + CLASS_SETTLED_MS) return 0;
+    return Math.max(1, Math.ceil((classEndsAt - Date.now()) / 60_000));
   }
 
   /** Those who ask meanwhile share the result. */
