@@ -1,5 +1,5 @@
 'use client';
-import { Group, Input, Loader, Text } from '@mantine/core';
+import { FileButton, Group, Input, Loader, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useRef, useState } from 'react';
 import { type CombinedError, useMutation } from 'urql';
@@ -26,6 +26,7 @@ export default function SlurmImportDialog({ drvm, ...ends }: DialogEnds & { drvm
   const [, send] = useMutation(ImportSlurmMutation);
   const [{ files, isLoading, problem, preview, error }, setChoice] = useState<Choice>({ files: [] });
   const latest = useRef(files);
+  const resetPicker = useRef<() => void>(null);
   const choose = async (next: Choice['files']): Promise<void> => {
     latest.current = next;
     setChoice({ files: next, isLoading: next.length > 0 });
@@ -35,9 +36,8 @@ export default function SlurmImportDialog({ drvm, ...ends }: DialogEnds & { drvm
       setChoice({ files: next, preview: result.data?.importJobConfiguration, error: result.error });
   };
   /** A file replaces an earlier one of its name, so that it can be corrected. */
-  const add = async (input: HTMLInputElement): Promise<void> => {
-    const chosen = [...(input.files ?? [])];
-    input.value = '';
+  const add = async (chosen: File[]): Promise<void> => {
+    resetPicker.current?.();
     const refuse = (text: string): void => setChoice((choice) => ({ ...choice, problem: text }));
     if (chosen.reduce((sum, { size }) => sum + size, 0) > MAX_KIB * 1_024)
       return refuse(t('tooLarge', { max: MAX_KIB }));
@@ -71,7 +71,16 @@ export default function SlurmImportDialog({ drvm, ...ends }: DialogEnds & { drvm
       {...ends}
     >
       <Input.Wrapper label={t('files')} description={t('filesHint')} error={problem}>
-        <Input type="file" multiple variant="unstyled" onChange={({ currentTarget }) => add(currentTarget)} />
+        <Group my="xs">
+          <FileButton
+            multiple
+            resetRef={resetPicker}
+            onChange={add}
+            inputProps={{ 'aria-label': t('files') }}
+          >
+            {(props) => <SmallButton {...props}>{t('open')}</SmallButton>}
+          </FileButton>
+        </Group>
       </Input.Wrapper>
       <Group gap="xs">
         {files.map(({ name }) => (
