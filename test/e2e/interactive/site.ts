@@ -14,6 +14,7 @@ export const WAIT_MS = 180_000;
 export let stack: Stack;
 export let folder: string;
 export const tokens: Record<string, string> = {};
+export const passwords: Record<string, string> = {};
 const children = new Set<ReturnType<typeof spawn>>();
 
 export async function rest(method, path, body?, user?) {
@@ -74,6 +75,7 @@ export async function run(line, user?) {
 }
 
 export async function signInAs(name, password, role?) {
+  passwords[name] = password;
   tokens[name] = await memberToken(stack, name, password, role);
   expect(tokens[name]).toBeDefined();
 }
