@@ -37,7 +37,7 @@ export interface JobTerms {
   readonly reservation?: string;
   /** It may be requeued, and is expected to be savable. */
   readonly canYield: boolean;
-  /** Of a running job: what a save would write. */
+  /** What a save would write. */
   readonly saveMiB: number;
   /** Of a running job. Where only some jobs must leave, those with a lower value go first. */
   readonly reluctance: number;
@@ -71,6 +71,8 @@ export class Bookings {
   /** Those in the way of the bookings of the next day. */
   readonly leavers: Leaver[] = [];
   readonly #closing = new Set<Booking>();
+  /** When the first job must begin to leave. */
+  readonly #beginsInMs = new Map<Booking, number>();
   /** Both are by node. */
   readonly #sites = new Map<string, Site[]>();
   readonly #held = new Map<string, Held[]>();
@@ -97,9 +99,13 @@ export class Bookings {
     return [...this.#closing];
   }
 
-  /** Whether a job that runs for so long must stay out of the booking's room, unless that is its own. */
-  keepsOut(booking: Booking, { canYield }: JobTerms, lengthMs: number): boolean {
-    return lengthMs > booking.startsInMs && (!canYield || this.#closing.has(booking));
+  /**
+   * Whether a job that runs for so long must stay out of the booking's room, unless that is its own.
+   * Its save would bring the departures forward, so a large job is kept out before the booking closes.
+   */
+  keepsOut(booking: Booking, { canYield, saveMiB }: JobTerms, lengthMs: number): boolean {
+    const beginsInMs = this.#beginsInMs.get(booking) ?? Number.POSITIVE_INFINITY;
+    return lengthMs > booking.startsInMs && (!canYield || beginsInMs - writeMsOf(saveMiB) <= MIN_RUN_MS);
   }
 
   /** What a booking's own jobs do not use of its room. */
@@ -139,7 +145,7 @@ export class Bookings {
   /** The closing booking whose room a running job would take, if this part of it moved to the part's node. */
   barring(id: number, part: NodeAmounts, leftMs: number): Booking | undefined {
     if (this.#closing.size === 0) return undefined;
-    const site = this.#sitesAgainst(part.node, { ...this.termsOf(id), canYield: true }, leftMs).find(
+    const site = this.#sitesAgainst(part.node, { ...this.#plannedTermsOf(id), canYield: true }, leftMs).find(
       (each) => this.#spareOf(each).cpus < part.cpus || this.#spareOf(each).memoryMiB < part.memoryMiB,
     );
     // A move that has begun is counted on its target already.
@@ -163,8 +169,14 @@ export class Bookings {
     if (site.spare) return site.spare;
     site.spare = { ...site.beside };
     for (const { job, part } of this.#overstaying(site))
-      if (this.keepsOut(site.booking, this.termsOf(job.id), job.leftMs)) occupyRoom(site.spare, part, 1);
+      if (this.keepsOut(site.booking, this.#plannedTermsOf(job.id), job.leftMs))
+        occupyRoom(site.spare, part, 1);
     return site.spare;
+  }
+
+  /** Of a running job, whose save the departures include already. */
+  #plannedTermsOf(id: number): JobTerms {
+    return { ...this.termsOf(id), saveMiB: 0 };
   }
 
   /** All saves share the pool, so they are scheduled backwards from the latest start, one after another. */
@@ -184,12 +196,13 @@ export class Bookings {
         beginsInMs -= this.#saveMsOf(job);
         this.leavers.push({ id: job.id, booking, isDue: beginsInMs <= 0 });
       }
+      this.#beginsInMs.set(booking, beginsInMs);
       if (beginsInMs <= MIN_RUN_MS) this.#closing.add(booking);
     }
   }
 
   #saveMsOf({ id }: RunningJob): number {
-    return SAVE_FIXED_MS + (1_000 * this.termsOf(id).saveMiB) / POOL_MIB_PER_SECOND;
+    return SAVE_FIXED_MS + writeMsOf(this.termsOf(id).saveMiB);
   }
 
   /** @param gone the jobs that leave for an earlier booking. It gets those that must leave for this one. */
@@ -215,6 +228,8 @@ export class Bookings {
     return leaving;
   }
 }
+
+const writeMsOf = (saveMiB: number): number => (1_000 * saveMiB) / POOL_MIB_PER_SECOND;
 
 function sitesOn(node: NodeOffer, booked: readonly { booking: Booking; part: NodeAmounts }[]): Site[] {
   return booked.map(({ booking }) => {

@@ -91,6 +91,13 @@ test('jobs leave one after another, each when its memory can just be written', (
   expect([18, 17, 8, 7].map(dueAt)).toEqual([[], [1], [1], [1, 2]]);
 });
 
+test('a large job does not start, or resume after a quick save, only to be saved again', () => {
+  // Each takes 30 minutes to write, so the running one leaves 32 minutes before the start.
+  const jobs = [running(1, 'n1', 1, 600, { saveMiB: 180_000 }), waiting(2, 1, 600, { saveMiB: 180_000 })];
+  const startedAt = (startsIn) => pass([booking(startsIn, NODES)], [...jobs, waiting(3, 1, 600)]).starts;
+  expect([73, 72, 43, 42].map((at) => startedAt(at).map(({ id }) => id))).toEqual([[2, 3], [3], [3], []]);
+});
+
 test('only as many jobs leave as an amount needs, the least reluctant first', () => {
   const jobs = [3, 1, 4, 2].map((reluctance, at) => running(at + 1, 'n1', 1, 600, { reluctance }));
   expect(pass([booking(1, [partOf('n1', 2)])], jobs).due).toEqual([2, 4]);

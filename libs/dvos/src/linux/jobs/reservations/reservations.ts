@@ -282,16 +282,16 @@ export class Reservations {
     if (job === undefined) return { canYield: false, saveMiB: 0, reluctance: 0 };
     const submission = deps.jobs.table.submissionOf(job);
     const canYield = canYieldRoom(job, submission, hasGpuNodes && submission.request.isExclusive);
+    const saveMiB = saveMiBOf(job, submission);
     if (!isRunning(job) && !isForeseen) {
       const own = job.reservation === undefined ? undefined : reservationNamed(deps, job.reservation);
       return {
         reservation: own && isActive(own) ? own.name : undefined,
         canYield,
-        saveMiB: 0,
+        saveMiB,
         reluctance: 0,
       };
     }
-    const saveMiB = saveMiBOf(job, submission);
     // Within a step of the order, the job with the least to write leaves.
     const reluctance = this.#reluctanceOf(job, canYield) + saveMiB / (saveMiB + 1);
     return { reservation: job.reservation, canYield, saveMiB, reluctance };
