@@ -288,6 +288,16 @@ describe('the searchable list', () => {
     expect(jobs[0]).toMatchObject({ drvm: 'lab', department: 'physics', user: 'person0', personId: 'id0' });
   });
 
+  test("finds a personal project's jobs under the project above it, and no other project's", async () => {
+    const foundIn = async (project: string) => {
+      await sql("UPDATE job_history SET project = $1 WHERE job = '1'", [project]);
+      return idsOf('project=optics');
+    };
+    expect(await foundIn('optics.person0')).toEqual(['1']);
+    expect(await foundIn('optics.v2')).toEqual([]);
+    expect(await foundIn('optics')).toEqual(['1']);
+  });
+
   test('filters by project, state, person, partition and dates, and refuses what is malformed', async () => {
     const day = (ago: number) => new Date(Date.now() - ago * DAY_MS).toISOString().slice(0, 10);
     for (const query of [

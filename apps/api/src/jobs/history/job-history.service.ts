@@ -120,7 +120,8 @@ function conditionsOf(query: Omit<PastJobQuery, 'drvm' | 'limit'>): Prisma.Sql[]
   const afterAt = after && new Date(Number(after[0]));
   return [
     user && Prisma.sql`person = ${user}`,
-    project && Prisma.sql`project = ${project}`,
+    // A personal project takes its member's jobs for the project above it.
+    project && Prisma.sql`project IN (${project}, ${project} || '.' || person)`,
     partition && Prisma.sql`${partition} = ANY (string_to_array(partition, ','))`,
     state && Prisma.sql`state = ${state}`,
     name && Prisma.sql`strpos(lower(name), lower(${name})) > 0`,
