@@ -18,7 +18,7 @@ const ACCESS = {
     "DRVS admits a project with all projects below it, so an account's own users lose access where one of its subaccounts has none.",
   perUser: 'DRVS grants partitions and QOS to whole projects, and this user gets fewer than in Slurm.',
   needsPartitions:
-    'The files define no partition, so this user is not bound to one. Import slurm.conf together with the dump.',
+    'This user is not kept out of the partitions that the files do not define. Import slurm.conf together with the dump, and choose the projects of the other partitions.',
   barredUser: 'This user may run no jobs in the account, and is not added to its project.',
   administrator:
     'An import grants no rights on the DRVM. Share it with `manage` if this user is to manage its queue.',

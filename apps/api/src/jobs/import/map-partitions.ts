@@ -15,6 +15,8 @@ export interface PartitionContext {
   readonly qosEntries: ReadonlyMap<string, Entry>;
   /** Those that the queue will have. */
   readonly qosNames: readonly string[];
+  /** Those that the queue has before the import. */
+  readonly currentPartitions: readonly Partition[];
   /** The longest time limit of the whole queue. */
   readonly maxMinutes: number | undefined;
 }
@@ -129,11 +131,14 @@ function projectsOf(
 const mayUse = (source: Source, { entry }: Association, partition: string): boolean =>
   [partition.toLowerCase(), ''].includes(source.peek(entry, 'partition')?.value?.toLowerCase() ?? '');
 
-/** Lists the users who are bound to partitions in Slurm, and whose project may use fewer. */
+/** Lists the users who are bound to partitions in Slurm, and whose project may use fewer, or others. */
 function checkPartitionsOfUsers(
-  { source, accounts }: PartitionContext,
+  { source, accounts, currentPartitions }: PartitionContext,
   partitions: readonly Partition[],
 ): void {
+  const others = currentPartitions.filter(
+    ({ name, isClosed }) => !isClosed && !partitions.some((each) => each.name === name),
+  );
   for (const { users, path } of accounts) {
     const isOpen = ({ projects }: Partition): boolean =>
       projects?.some((name) => path.includes(name)) ?? true;
@@ -143,7 +148,7 @@ function checkPartitionsOfUsers(
       );
       for (const { entry } of own) {
         const setting = source.take(entry, 'partition');
-        if (partitions.length === 0) source.omit(setting, 'needsPartitions');
+        if (partitions.length === 0 || others.some(isOpen)) source.omit(setting, 'needsPartitions');
         else if (!isExact) source.omit(setting, 'perUser');
       }
     }

@@ -254,6 +254,16 @@ describe('a restriction', () => {
 });
 
 describe("a user's own", () => {
+  test.each([
+    [{ name: 'local' }, ['dump:11 Partition=p']],
+    [{ name: 'local', isClosed: true }, []],
+    [{ name: 'local', projects: ['science'] }, []],
+  ])('partition is listed if DRVS has another that they can use: %j', (local, expected) => {
+    const dump = DUMP.replace("'eve'", "'eve':Partition='p'");
+    const result = plan({ conf: 'PartitionName=p Nodes=n01', dump }, { policy: { partitions: [local] } });
+    expect(listed(result, 'access').filter((line) => line.includes('Partition='))).toEqual(expected);
+  });
+
   test('default account is their first project, and is listed if another user needs the opposite order', () => {
     const dump = DUMP.replace("User - 'eve'", "User - 'ana':DefaultAccount='optics'\nUser - 'eve'");
     expect(plan({ dump }).projects.map(({ name }) => name)).toEqual(['optics', 'arts', 'science']);

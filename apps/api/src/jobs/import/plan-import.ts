@@ -117,6 +117,7 @@ function policyOf(
     accounts,
     qosEntries,
     qosNames,
+    currentPartitions: current.partitions ?? [],
     maxMinutes: limits.maxMinutes,
   });
   const partitions = mergedLists(
