@@ -294,7 +294,7 @@ describe("a user's own", () => {
     expect(listed(result, 'access')).toEqual([]);
   });
 
-  test('partitions and QOS are never more than in Slurm, and the same if they can have a personal project', () => {
+  test('partitions and QOS are never more than in Slurm, and the same if they can have a personal project', async () => {
     const [QOS, PARTITIONS] = [
       ['normal', 'long'],
       ['a', 'b'],
@@ -341,7 +341,7 @@ describe("a user's own", () => {
         expect(isOpen('preemptible')).toBe(isOpen('normal'));
       }
     };
-    fc.assert(fc.property(fc.array(user, { minLength: 1, maxLength: 4 }), fc.boolean(), check), {
+    await fc.assert(fc.property(fc.array(user, { minLength: 1, maxLength: 4 }), fc.boolean(), check), {
       seed: 80,
       numRuns: 300,
     });

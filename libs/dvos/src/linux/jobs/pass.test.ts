@@ -184,6 +184,6 @@ test('prepared views of running jobs give the same result as new ones, whatever 
     expect(views).toEqual(fresh);
     reused += views.filter((view, at) => view === prepared.byJob.get(all[at])?.view).length;
   });
-  fc.assert(property, { seed: 80, numRuns: 500 });
+  await fc.assert(property, { seed: 80, numRuns: 500 });
   expect(reused).toBeGreaterThan(500);
 });
