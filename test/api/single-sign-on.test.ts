@@ -121,7 +121,7 @@ async function signInAs(login: string) {
 }
 
 it('follows the groups of a provider that takes client_secret_basic only', async () => {
-  const { issuer, clientId, clientSecret, groups, stop } = await startIdentityProvider(
+  const { issuer, clientId, clientSecret, groups, otherClaims, stop } = await startIdentityProvider(
     `${api.url}/api/v1/auth/oidc/callback`,
     ['client_secret_basic'],
   );
@@ -150,6 +150,20 @@ it('follows the groups of a provider that takes client_secret_basic only', async
     const teacher = await signInAs(name);
     expect(await teacher.me()).toMatchObject({ role: 'tenant-admin' });
     (await api.admin.post('/auth/login', { name, password })).expect(401);
+
+    groups.delete(name);
+    const overage = { _claim_names: { groups: 'src1' }, _claim_sources: { src1: { endpoint: issuer } } };
+    for (const claims of [overage, { hasgroups: true }]) {
+      (await configure({ newcomersTo: 'physics' })).expect(200);
+      otherClaims.set(name, claims).set('newcomer', claims);
+      expect((await signInAs(name)).refused).toBe('overage');
+      expect((await signInAs('newcomer')).refused).toBe('overage');
+      expect(await teacher.me()).toMatchObject({ role: 'tenant-admin' });
+    }
+    (await configure({ groups: [] })).expect(200);
+    expect((await signInAs(name)).refused).toBeNull();
+    otherClaims.clear();
+    (await configure()).expect(200);
 
     groups.set(name, []);
     expect((await signInAs(name)).refused).toBe('ungrouped');

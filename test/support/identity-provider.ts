@@ -9,6 +9,8 @@ export async function startIdentityProvider(
 ) {
   /** By name. Like the rest of the profile, they are in the UserInfo response only. */
   const groups = new Map<string, string[]>();
+  /** By name: further claims, such as those that Entra ID sends in place of the groups. */
+  const otherClaims = new Map<string, object>();
   const clientId = 'drvs';
   const clientSecret = 'a secret of the two';
   // Its address is part of what it signs: it is known only once somebody listens there.
@@ -17,7 +19,7 @@ export async function startIdentityProvider(
   const provider = new Provider(issuer, {
     clients: [{ client_id: clientId, client_secret: clientSecret, redirect_uris: [redirectUri] }],
     clientAuthMethods,
-    claims: { openid: ['sub'], profile: ['preferred_username', 'name'], groups: ['groups'] },
+    claims: { openid: ['sub'], profile: ['preferred_username', 'name'], groups: ['groups', 'hasgroups'] },
     findAccount: (_, id) => ({
       accountId: id,
       claims: async () => ({
@@ -25,6 +27,7 @@ export async function startIdentityProvider(
         preferred_username: id,
         name: `Dr. ${id}`,
         groups: groups.get(id),
+        ...otherClaims.get(id),
       }),
     }),
     cookies: { keys: ['only for tests'] },
@@ -37,5 +40,5 @@ export async function startIdentityProvider(
       server.close(resolve);
       server.closeAllConnections();
     });
-  return { issuer, clientId, clientSecret, groups, stop };
+  return { issuer, clientId, clientSecret, groups, otherClaims, stop };
 }

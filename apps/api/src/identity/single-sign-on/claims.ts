@@ -16,6 +16,8 @@ export interface ProvenPerson {
   displayName?: string;
   email?: string;
   groups?: string[];
+  /** The person has groups, but the provider has left them out. */
+  areGroupsWithheld?: boolean;
 }
 
 /** A claim of this very name, such as a URL, comes before a dotted path. */
@@ -23,6 +25,12 @@ export function claimOf(claims: Claims, path: string): unknown {
   if (Object.hasOwn(claims, path)) return claims[path];
   return path.split('.').reduce<unknown>((value, key) => (value as Claims | null | undefined)?.[key], claims);
 }
+
+/** Above 200 groups, Entra ID sends only a reference to the claim (OpenID Connect Core 1.0, section 5.6.2), or `hasgroups`. */
+const isWithheld = (claims: Claims, name: string): boolean =>
+  claimOf(claims, name) === undefined &&
+  (Object.hasOwn(claims._claim_names ?? {}, name) ||
+    (name === 'groups' && String(claims.hasgroups) === 'true'));
 
 export function personOf(
   claims: Claims,
@@ -43,5 +51,6 @@ export function personOf(
     displayName: DisplayName.safeParse(claims.name).data,
     email: isEmailUnverified ? undefined : Email.safeParse(claims.email).data,
     groups: [claimOf(claims, groupsClaim)].flat().filter((group) => typeof group === 'string'),
+    areGroupsWithheld: isWithheld(claims, groupsClaim),
   };
 }

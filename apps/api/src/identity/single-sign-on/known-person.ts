@@ -26,7 +26,7 @@ export interface Admission {
  * The user that this is, with the role that their groups give. Linked once, a user is known by the subject. A name, which
  * a provider may give to another some day, is not enough for a link: see `mayLink`.
  * @param newcomersTo the department of those whom no rule matches; null: they need an account already
- * @throws DrvsError NotAllowed with `details.refused`: `unknown`, `taken`, `unnameable` or `inactive`
+ * @throws DrvsError NotAllowed with `details.refused`: `unknown`, `taken`, `unnameable`, `inactive` or `overage`
  */
 export async function knownPerson(
   tx: Transaction,
@@ -45,6 +45,12 @@ export async function knownPerson(
 
   const found =
     (await tx.user.findUnique({ where: { oidcSubject } })) ?? (await tx.user.findUnique({ where: { name } }));
+  // Unknown groups must neither take a role away nor confirm it.
+  if (person.areGroupsWithheld && rules.length > 0 && (!found || found.roleFromProvider))
+    throw refused(
+      'overage',
+      msg`the identity provider left out the groups of ${name}, as Entra ID does above 200 groups; have it send only the groups that are assigned to the application`,
+    );
   if (!found) {
     const given = await rights();
     if (given === null) throw refused('unknown', msg`there is no user ${name}`);
