@@ -94,6 +94,15 @@ it.each([
   expect(personOf({ sub: '1', ...claims }, { claim: 'sub', groupsClaim }).groups).toEqual(['staff']);
 });
 
+it("knows Keycloak's top-level groups by name, and subgroups only by path", () => {
+  const claims = { sub: '1', groups: ['/staff', '/guests/teachers'] };
+  expect(personOf(claims, { claim: 'sub', groupsClaim: 'groups' }).groups).toEqual([
+    '/staff',
+    'staff',
+    '/guests/teachers',
+  ]);
+});
+
 /** Follows the redirects and fills in the provider's two forms, as a browser would. */
 async function signInAs(login: string) {
   const jar = new Map<string, string>();

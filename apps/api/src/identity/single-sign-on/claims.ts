@@ -32,6 +32,9 @@ const isWithheld = (claims: Claims, name: string): boolean =>
   (Object.hasOwn(claims._claim_names ?? {}, name) ||
     (name === 'groups' && String(claims.hasgroups) === 'true'));
 
+/** Keycloak sends paths. A top-level group also counts by its name; a subgroup does not, since others may have that name. */
+const namesOf = (group: string): string[] => (/^\/[^/]+$/.test(group) ? [group, group.slice(1)] : [group]);
+
 export function personOf(
   claims: Claims,
   { claim, groupsClaim }: Pick<IdentityProvider, 'claim' | 'groupsClaim'>,
@@ -50,7 +53,10 @@ export function personOf(
     isNameUnverified: claim === 'email' && isEmailUnverified,
     displayName: DisplayName.safeParse(claims.name).data,
     email: isEmailUnverified ? undefined : Email.safeParse(claims.email).data,
-    groups: [claimOf(claims, groupsClaim)].flat().filter((group) => typeof group === 'string'),
+    groups: [claimOf(claims, groupsClaim)]
+      .flat()
+      .filter((group) => typeof group === 'string')
+      .flatMap(namesOf),
     areGroupsWithheld: isWithheld(claims, groupsClaim),
   };
 }
