@@ -186,6 +186,22 @@ it('follows the groups of a provider that takes client_secret_basic only', async
   }
 });
 
+it('signs in at a provider that lists client_secret_post, but holds the client to basic', async () => {
+  const { issuer, clientId, clientSecret, refusals, stop } = await startIdentityProvider(
+    `${api.url}/api/v1/auth/oidc/callback`,
+    undefined,
+    true,
+  );
+  try {
+    const value = { issuer, clientId, clientSecret, label: 'Campus', newcomersTo: 'physics' };
+    (await api.admin.send('PUT', '/settings/signIn.provider', { value })).expect(200);
+    for (const name of ['first', 'second']) expect(await (await signInAs(name)).me()).toMatchObject({ name });
+    expect(refusals()).toBe(1);
+  } finally {
+    await stop();
+  }
+});
+
 it('does not move an owner away from their DRVMs', async () => {
   const database = api.app.get(Database);
   (await api.admin.post('/tenants', { name: 'biology' })).expect(201);

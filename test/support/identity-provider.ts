@@ -6,6 +6,8 @@ import { freePort } from './ports.js';
 export async function startIdentityProvider(
   redirectUri: string,
   clientAuthMethods = ['client_secret_basic', 'client_secret_post'],
+  /** As Shibboleth and Authelia do: the client is held to client_secret_basic, whatever methods are listed. */
+  isStrict = false,
 ) {
   /** By name. Like the rest of the profile, they are in the UserInfo response only. */
   const groups = new Map<string, string[]>();
@@ -32,6 +34,12 @@ export async function startIdentityProvider(
     }),
     cookies: { keys: ['only for tests'] },
   });
+  let refusals = 0;
+  provider.use(async (context, next) => {
+    if (!isStrict || context.path !== '/token' || context.get('authorization')) return next();
+    refusals++;
+    Object.assign(context, { status: 401, body: { error: 'invalid_client' } });
+  });
   const server = await new Promise<Server>((resolve) => {
     const listening: Server = provider.listen(port, '127.0.0.1', () => resolve(listening));
   });
@@ -40,5 +48,5 @@ export async function startIdentityProvider(
       server.close(resolve);
       server.closeAllConnections();
     });
-  return { issuer, clientId, clientSecret, groups, otherClaims, stop };
+  return { issuer, clientId, clientSecret, groups, otherClaims, refusals: () => refusals, stop };
 }

@@ -30,7 +30,7 @@ const Begun = z.object({
 @Injectable()
 export class SingleSignOn {
   /** What the provider says of itself, for as long as the setting is the same. */
-  #discovered: { key: string; configuration: Promise<oidc.Configuration> } | null = null;
+  #discovered: { key: string; clients: Promise<oidc.Configuration[]> } | null = null;
 
   constructor(
     private readonly settings: SettingsService,
@@ -46,7 +46,7 @@ export class SingleSignOn {
 
   /** @returns where the browser goes now, and what it brings back in a cookie */
   async begin(redirectUri: string, next: string): Promise<{ url: string; begun: string }> {
-    const { provider, configuration } = await this.#provider();
+    const { provider, clients } = await this.#provider();
     const verifier = oidc.randomPKCECodeVerifier();
     const kept = {
       state: oidc.randomState(),
@@ -55,7 +55,7 @@ export class SingleSignOn {
       next,
       untilMs: Date.now() + BEGUN_FOR_MS,
     };
-    const url = oidc.buildAuthorizationUrl(configuration, {
+    const url = oidc.buildAuthorizationUrl(clients[0]!, {
       redirect_uri: redirectUri,
       scope: `openid profile email ${provider.scopes}`.trim(),
       code_challenge: await oidc.calculatePKCECodeChallenge(verifier),
@@ -75,13 +75,16 @@ export class SingleSignOn {
     const opened = this.secrets.open(Buffer.from(begun, 'base64url'), SEALED_FOR);
     const { state, nonce, verifier, next, untilMs } = Begun.parse(JSON.parse(opened.toString('utf8')));
     if (Date.now() > untilMs) throw new DrvsError('NotAuthenticated', 'the sign-in took too long');
-    const { provider, configuration } = await this.#provider();
-    const tokens = await oidc.authorizationCodeGrant(configuration, came, {
-      pkceCodeVerifier: verifier,
-      expectedState: state,
-      expectedNonce: nonce,
-      idTokenExpected: true,
-    });
+    const { provider, clients } = await this.#provider();
+    const tokens = await withAcceptedClient(clients, (accepted) =>
+      oidc.authorizationCodeGrant(accepted, came, {
+        pkceCodeVerifier: verifier,
+        expectedState: state,
+        expectedNonce: nonce,
+        idTokenExpected: true,
+      }),
+    );
+    const configuration = clients[0]!;
     const token = tokens.claims()!;
     const needed = [provider.claim, ...(provider.groups.length > 0 ? [provider.groupsClaim] : [])];
     const isComplete = needed.every((claim) => claimOf(token, claim) !== undefined);
@@ -94,14 +97,14 @@ export class SingleSignOn {
     return { ...(await this.signIns.signIn(user, 'oidc', client, token.iss)), next };
   }
 
-  async #provider(): Promise<{ provider: IdentityProvider; configuration: oidc.Configuration }> {
+  async #provider(): Promise<{ provider: IdentityProvider; clients: oidc.Configuration[] }> {
     const provider = await this.settings.get('signIn.provider');
     if (provider === null) throw new DrvsError('NotFound', 'single sign-on is not configured');
     const key = JSON.stringify(provider);
-    if (this.#discovered?.key !== key) this.#discovered = { key, configuration: discover(provider) };
-    const { configuration } = this.#discovered;
+    if (this.#discovered?.key !== key) this.#discovered = { key, clients: discover(provider) };
+    const { clients } = this.#discovered;
     try {
-      return { provider, configuration: await configuration };
+      return { provider, clients: await clients };
     } catch (error) {
       this.#discovered = null;
       throw error;
@@ -109,21 +112,50 @@ export class SingleSignOn {
   }
 }
 
-function discover(provider: IdentityProvider): Promise<oidc.Configuration> {
+/** @returns a client for each way to send the secret, in the order in which they are tried */
+function discover(provider: IdentityProvider): Promise<oidc.Configuration[]> {
   const url = new URL(provider.issuer);
-  return oidc.discovery(url, provider.clientId, provider.clientSecret, clientAuthentication(provider), {
-    timeout: RESPONSE_TIMEOUT_S,
-    // The setting takes it for this very machine only.
-    execute: url.protocol === 'http:' ? [oidc.allowInsecureRequests] : [],
-  });
+  const clients = clientAuthentications(provider).map((method) =>
+    oidc.discovery(url, provider.clientId, provider.clientSecret, method, {
+      timeout: RESPONSE_TIMEOUT_S,
+      // The setting takes it for this very machine only.
+      execute: url.protocol === 'http:' ? [oidc.allowInsecureRequests] : [],
+    }),
+  );
+  return Promise.all(clients);
 }
 
-function clientAuthentication({ clientSecret, clientAuth }: IdentityProvider): oidc.ClientAuth {
-  if (clientSecret === undefined) return oidc.None();
-  return (server, ...request) => {
-    // A provider that lists no methods supports basic (OpenID Connect Discovery 1.0, section 3).
-    const offersPost = server.token_endpoint_auth_methods_supported?.includes('client_secret_post');
-    const usesPost = clientAuth === 'auto' ? offersPost : clientAuth === 'client_secret_post';
-    return (usesPost ? oidc.ClientSecretPost : oidc.ClientSecretBasic)(clientSecret)(server, ...request);
-  };
+function clientAuthentications({ clientSecret, clientAuth }: IdentityProvider): oidc.ClientAuth[] {
+  if (clientSecret === undefined) return [oidc.None()];
+  const [post, basic] = [oidc.ClientSecretPost(clientSecret), oidc.ClientSecretBasic(clientSecret)];
+  if (clientAuth !== 'auto') return [clientAuth === 'client_secret_post' ? post : basic];
+  // A provider that lists no methods supports basic (OpenID Connect Discovery 1.0, section 3).
+  const listed: oidc.ClientAuth = (server, ...request) =>
+    (server.token_endpoint_auth_methods_supported?.includes('client_secret_post') ? post : basic)(
+      server,
+      ...request,
+    );
+  // Shibboleth and Authelia list both, but hold a client to the one that it registered.
+  return [listed, basic];
+}
+
+/** The provider has not accepted the client, so the code is still unused (RFC 6749, section 5.2). */
+const isClientRefused = (error: unknown): boolean =>
+  error instanceof oidc.WWWAuthenticateChallengeError ||
+  (error instanceof oidc.ResponseBodyError && error.error === 'invalid_client');
+
+/** Moves the client that the provider accepts to the front, for the next sign-in. */
+async function withAcceptedClient<T>(
+  clients: oidc.Configuration[],
+  request: (client: oidc.Configuration) => Promise<T>,
+): Promise<T> {
+  const [first, second] = clients;
+  try {
+    return await request(first!);
+  } catch (error) {
+    if (second === undefined || !isClientRefused(error)) throw error;
+    const response = await request(second);
+    clients.splice(0, 2, second, first!);
+    return response;
+  }
 }
