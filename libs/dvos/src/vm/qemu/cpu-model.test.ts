@@ -45,6 +45,16 @@ test('plans move no guest under KVM between Intel and AMD', () => {
   ]);
 });
 
+test.each([
+  ['GenuineIntel', FLAGS, '85'],
+  ['GenuineIntel', ['avx', 'avx2'], '60'],
+  ['GenuineIntel', ['avx'], '42'],
+  ['GenuineIntel', ['pcid'], undefined],
+  ['AuthenticAMD', FLAGS, undefined],
+])('the model number on %s lets OpenBLAS use the flags (%#)', (vendor, flags, model) => {
+  expect(/model=(\d+)/.exec(cpuWith(flags, vendor))?.[1]).toBe(model);
+});
+
 describeWith('qemu')('QEMU', () => {
   test.each(['GenuineIntel', 'AuthenticAMD'])('knows the flags of %s, and addresses 1,100 GiB', (vendor) => {
     const cpu = `${cpuWith(FLAGS, vendor)},phys-bits=${addressBitsFor(1_100 * 1_024)}`;

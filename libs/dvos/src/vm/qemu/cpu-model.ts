@@ -24,9 +24,22 @@ const qemuName = (flag: string, vendor: string): string | undefined =>
 export const offeredFlags = (flags: readonly string[], vendor: string): string[] =>
   flags.filter((flag) => qemuName(flag, vendor) !== undefined).sort();
 
+/**
+ * OpenBLAS chooses its kernels for Intel by the model number, and uses only SSE on a Westmere whatever its flags.
+ * These are the first models with each flag: Skylake-SP, Haswell and Sandy Bridge.
+ */
+const INTEL_MODELS = [
+  ['avx512vl', 85],
+  ['avx2', 60],
+  ['avx', 42],
+] as const;
+
 /** For a guest under KVM. Westmere is x86-64-v2 with AES, and runs on both vendors. */
-export const cpuWith = (flags: readonly string[], vendor: string): string =>
-  ['Westmere', ...offeredFlags(flags, vendor).map((flag) => `+${qemuName(flag, vendor)}`)].join();
+export function cpuWith(flags: readonly string[], vendor: string): string {
+  const added = offeredFlags(flags, vendor).map((flag) => `+${qemuName(flag, vendor)}`);
+  const model = vendor === 'GenuineIntel' && INTEL_MODELS.find(([flag]) => flags.includes(flag))?.[1];
+  return ['Westmere', ...added, ...(model ? [`model=${model}`] : [])].join();
+}
 
 export const addressBitsFor = (memoryMiB: number): number =>
   Math.max(DEFAULT_ADDRESS_BITS, 20 + Math.ceil(Math.log2(memoryMiB + RESERVED_MIB)));
