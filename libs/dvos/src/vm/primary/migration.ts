@@ -23,12 +23,15 @@ const CAPABILITIES = ['events', 'return-path', 'late-block-activate', 'auto-conv
 /** A guest that still writes faster than it is sent is then paused for the rest. */
 const MAX_ROUNDS = 30;
 const MAX_TIMES_SENT = 4;
+/** With auto-converge, a current QEMU also looks for dirty pages this often within a round, and counts that as one. */
+const DIRTY_SYNC_MS = 5_000;
 const STALL_MS = 60_000;
 const OVER = [undefined, 'none', 'completed', 'failed', 'cancelled'];
 
 interface Progress {
   status?: string;
   downtime?: number;
+  'total-time'?: number;
   'error-desc'?: string;
   ram?: { transferred: number; total: number; 'dirty-sync-count': number };
 }
@@ -120,6 +123,13 @@ async function moveGuest(
   return { ...figures, pauseMs };
 }
 
+/** Slow rounds do not count: much is left after them, so the pause would be long. */
+export function isNotConverging({ ram, 'total-time': elapsedMs = 0 }: Progress): boolean {
+  if (ram === undefined) return false;
+  const quickRounds = ram['dirty-sync-count'] - Math.floor(elapsedMs / DIRTY_SYNC_MS);
+  return quickRounds > MAX_ROUNDS || ram.transferred > MAX_TIMES_SENT * ram.total;
+}
+
 function transfer(
   source: Qmp,
   stoppedFirstAtMs: number | undefined,
@@ -127,8 +137,9 @@ function transfer(
   let stoppedAtMs = stoppedFirstAtMs;
   let last = { bytes: 0, deadline: new Deadline(STALL_MS) };
   return source.until(async () => {
-    const { status, ram, downtime = 0, 'error-desc': cause } = await source.call<Progress>('query-migrate');
-    const { transferred: bytes = 0, total = 0, 'dirty-sync-count': rounds = 0 } = ram ?? {};
+    const progress = await source.call<Progress>('query-migrate');
+    const { status, ram, downtime = 0, 'error-desc': cause } = progress;
+    const { transferred: bytes = 0, 'dirty-sync-count': rounds = 0 } = ram ?? {};
     if (status === 'completed')
       return { bytes, rounds, pausedAtMs: stoppedAtMs ?? performance.now() - downtime };
     if (bytes > last.bytes) last = { bytes, deadline: new Deadline(STALL_MS) };
@@ -137,7 +148,7 @@ function transfer(
         'StateConflict',
         msg`QEMU reports: ${cause ?? msg`the transfer has failed or stalled`}`,
       );
-    if (stoppedAtMs === undefined && (rounds > MAX_ROUNDS || bytes > MAX_TIMES_SENT * total)) {
+    if (stoppedAtMs === undefined && isNotConverging(progress)) {
       stoppedAtMs = performance.now();
       await source.call('stop');
     }
