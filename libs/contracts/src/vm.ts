@@ -25,6 +25,9 @@ export const MAX_SHUTDOWN_SECONDS = 900;
 /** Time to end a guest's tasks before its shutdown, and to flush its disk afterwards. */
 const STOP_OVERHEAD_MS = 25_000;
 
+/** QEMU rewrites a disk's tables for a snapshot, which can take hours for a large disk on NFS. */
+export const MAX_SNAPSHOT_MS = 6 * 3_600_000;
+
 export const ShutdownSeconds = z
   .int()
   .min(1)

@@ -1,10 +1,13 @@
-import type { SnapshotView } from '@drvs/contracts';
+import { MAX_SNAPSHOT_MS, type SnapshotView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
 import { noteWarnings } from './warnings.js';
 
 /** All files of a DRVM as they were at one moment. */
+/** The API's own error should arrive first. */
+const silenceMs = MAX_SNAPSHOT_MS + 60_000;
+
 export function registerSnapshots(drvm: Command, shell: Shell): void {
   drvm
     .command('snapshot')
@@ -12,7 +15,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .option('--name <name>', 'snapshot name (default: the current time)')
     .action(async (name: string, options: { name?: string }) => {
-      const made = await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options });
+      const made = await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options, silenceMs });
       noteWarnings(shell, made);
       shell.result(made, () => `${made.name}\n`);
     });
@@ -42,7 +45,11 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
         `Restore all files of ${name} from ${snapshot}? Later changes are lost, except that guests keep theirs in a new snapshot.`,
         options.yes,
       );
-      await shell.api.post('/drvms/{drvm}/snapshots/{name}/restore', { drvm: name, name: snapshot });
+      await shell.api.post('/drvms/{drvm}/snapshots/{name}/restore', {
+        drvm: name,
+        name: snapshot,
+        silenceMs,
+      });
       const undo = (await list(shell, name)).find((each) => !before.includes(each.name));
       const howToUndo = undo ? `  To undo this: drvs drvm restore ${name} ${undo.name}\n` : '';
       shell.result<SnapshotView>(
@@ -59,7 +66,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the snapshot ${snapshot} of ${name}?`, options.yes);
-      await shell.api.delete('/drvms/{drvm}/snapshots/{name}', { drvm: name, name: snapshot });
+      await shell.api.delete('/drvms/{drvm}/snapshots/{name}', { drvm: name, name: snapshot, silenceMs });
       shell.result<SnapshotView>({ name: snapshot }, () => `${snapshot} is deleted\n`);
     });
 }

@@ -3,6 +3,7 @@ import {
   type CopyOfGuest,
   type DiskPart,
   DrvsError,
+  MAX_SNAPSHOT_MS,
   msg,
   PoolDiskMethods,
   type RpcCallOptions,
@@ -38,9 +39,10 @@ export class GuestDisks {
     method: M,
     params: ContainerParams<M>,
   ): Promise<ContainerResult<M>> {
-    if (drvm.state !== 'stopped') return (await this.primary.call(drvm, method, params)).result;
+    const options = method === 'guest.snapshot' ? { timeoutMs: MAX_SNAPSHOT_MS } : {};
+    if (drvm.state !== 'stopped') return (await this.primary.call(drvm, method, params, options)).result;
     refuseUnfinishedRestore(drvm);
-    const send = (): Promise<unknown> => this.#callPool(drvm, method, params);
+    const send = (): Promise<unknown> => this.#callPool(drvm, method, params, options);
     const result = await (method === 'guest.snapshot' ? this.poolFiles.changing(drvm.id, send) : send());
     return PoolDiskMethods[method].result.parse(result) as ContainerResult<M>;
   }

@@ -1,6 +1,6 @@
 /** Snapshots of the guests' disks. They are inside the qcow2 files, and each has a copy of the UEFI flash beside them. */
 
-import { DrvsError, guestName, type Localizable, msg, textsFields } from '@drvs/contracts';
+import { DrvsError, guestName, type Localizable, MAX_SNAPSHOT_MS, msg, textsFields } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { DISK_FUNCTIONS, diskNames, type GuestDisk, guestStem } from './disk-set.js';
 
@@ -70,7 +70,7 @@ async function create({ number, qmp, run, lists }: Listed, name: string): Promis
     type: 'blockdev-snapshot-internal-sync',
     data: { device: node, name: tag },
   }));
-  if (qmp) await qmp.call('transaction', { actions });
+  if (qmp) await qmp.call('transaction', { actions }, MAX_SNAPSHOT_MS);
   else
     for (const { ending } of disks)
       await run(
@@ -84,7 +84,8 @@ async function create({ number, qmp, run, lists }: Listed, name: string): Promis
 async function remove({ number, qmp, run, lists }: Listed, name: string): Promise<void> {
   const tag = SNAPSHOT_PREFIX + name;
   for (const { node, ending } of diskNames(lists.length).filter((_, nth) => lists[nth]!.includes(name))) {
-    if (qmp) await qmp.call('blockdev-snapshot-delete-internal-sync', { device: node, name: tag });
+    if (qmp)
+      await qmp.call('blockdev-snapshot-delete-internal-sync', { device: node, name: tag }, MAX_SNAPSHOT_MS);
     else
       await run(
         `${DISK_FUNCTIONS}finish_restore "$1"; qemu-img snapshot -d "$2" "$1$3"`,

@@ -15,10 +15,11 @@ interface QemuJob {
 }
 
 export class Qmp {
-  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown> & { timeoutMs: number }>();
   readonly #changes = new Changes();
   #lastId = 0;
   #events = 0;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly stream: Duplex,
@@ -46,15 +47,22 @@ export class Qmp {
     if (this.isClosed) throw notResponding();
     const id = ++this.#lastId;
     const response = Promise.withResolvers<unknown>();
-    const timer = setTimeout(() => this.close(), timeoutMs);
-    this.#pending.set(id, response);
+    this.#pending.set(id, { ...response, timeoutMs });
+    if (this.#pending.size === 1) this.#timeOldestCall();
     this.stream.write(`${JSON.stringify({ execute, arguments: args, id })}\n`);
     try {
       return (await response.promise) as T;
     } finally {
-      clearTimeout(timer);
       this.#pending.delete(id);
+      this.#timeOldestCall();
     }
+  }
+
+  /** QEMU runs one command at a time, so the time of a call begins when the calls before it have ended. */
+  #timeOldestCall(): void {
+    clearTimeout(this.#timer);
+    const [oldest] = this.#pending.values();
+    if (oldest) this.#timer = setTimeout(() => this.close(), oldest.timeoutMs);
   }
 
   async status(): Promise<string> {

@@ -9,6 +9,7 @@ import {
   RestoreSnapshotMutation,
   SnapshotsQuery,
 } from '@/graphql/backups';
+import { fetchWithin } from '@/graphql/connection';
 import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
@@ -20,6 +21,9 @@ import { MenuCell } from '@/parts/row-menu';
 import { Note } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
+
+/** The API waits six hours for the snapshot of a large guest, and then responds with an error of its own. */
+const UNTIL_DONE = { fetch: fetchWithin(7 * 3_600_000) };
 
 export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) {
   const t = useTranslations('backups');
@@ -35,7 +39,7 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
   const [, restore] = useMutation(RestoreSnapshotMutation);
   const [, remove] = useMutation(DeleteSnapshotMutation);
   const take = async () => {
-    const result = await create({ drvm });
+    const result = await create({ drvm }, UNTIL_DONE);
     if (result.error) notifyFailure(t('failed'), result.error);
     const { warnings, warningTexts } = result.data?.createSnapshot ?? {};
     for (const warning of warningTexts ?? warnings ?? []) notifyWarning(translate(warning));
@@ -76,7 +80,7 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
           title={t(`snapshots.${asked.action}`)}
           what={t(`snapshots.${asked.action}What`, { name: asked.name })}
           does={t(`snapshots.${asked.action}`)}
-          act={() => (asked.action === 'delete' ? remove : restore)({ drvm, name: asked.name })}
+          act={() => (asked.action === 'delete' ? remove : restore)({ drvm, name: asked.name }, UNTIL_DONE)}
           onClose={() => setAsked(undefined)}
           onDone={() => {
             if (asked.action === 'restore') notifyDone(t('snapshots.restored', { name: asked.name }));
