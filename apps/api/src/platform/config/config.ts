@@ -170,7 +170,7 @@ export function readConfig(environment: Record<string, string | undefined>): Con
 function configOf(env: z.infer<typeof Environment>): Config {
   const tls = tlsOf(env);
   return {
-    databaseUrl: env.DATABASE_URL,
+    databaseUrl: withSystemAuthorities(env.DATABASE_URL),
     redisUrl: env.REDIS_URL ?? null,
     port: env.PORT,
     linkPort: env.DRVS_LINK_PORT,
@@ -217,4 +217,13 @@ const LOOPBACK_OF: Record<string, string> = { '0.0.0.0': '127.0.0.1', '::': '::1
 export function localApiUrl({ host, port }: Config): string {
   const address = LOOPBACK_OF[host] ?? host;
   return `http://${address.includes(':') ? `[${address}]` : address}:${port}`;
+}
+
+/** node-postgres would open libpq's `sslrootcert=system` as a file. Without the parameter, it trusts the system's authorities. */
+function withSystemAuthorities(databaseUrl: string): string {
+  const url = new URL(databaseUrl);
+  if (url.searchParams.get('sslrootcert') !== 'system') return databaseUrl;
+  url.searchParams.delete('sslrootcert');
+  url.searchParams.set('sslmode', 'verify-full');
+  return url.href;
 }

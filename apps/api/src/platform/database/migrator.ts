@@ -54,7 +54,9 @@ export async function migrate(
       'StateConflict',
       `cannot connect to PostgreSQL at ${host}${pathname}: ${message || code}`,
       {
-        hint: 'Check that the server is running, and the database, user and password in DATABASE_URL.',
+        hint: /CERT|UNABLE_TO_VERIFY/.test(code ?? '')
+          ? "DRVS verifies the server's certificate and name, also with sslmode=require. Name its authority with sslrootcert=FILE in DATABASE_URL, or use sslmode=no-verify."
+          : 'Check that the server is running, and the database, user and password in DATABASE_URL.',
         cause,
       },
     );

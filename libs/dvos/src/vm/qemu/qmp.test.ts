@@ -1,5 +1,4 @@
 import { duplexPair } from 'node:stream';
-import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { changeSnapshot } from '../disks/snapshots.js';
 import { Qmp } from './qmp.js';
@@ -29,7 +28,7 @@ test.each([
       whileFrozen: (work) => work().then(() => []),
     };
     const changed = changeSnapshot(deps, { name: 'one', action });
-    await setImmediate();
+    await new Promise(setImmediate);
     const status = qmp.status();
     jest.advanceTimersByTime(3_600_000);
     respond(1, {});
