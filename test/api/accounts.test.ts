@@ -310,10 +310,13 @@ describe('a one-time link', () => {
         port: smtp.server.address().port,
         from: 'drvs@example.org',
       });
+      mails.length = 0;
       await set('signIn.portalUrl', 'https://drvs.example.org/cluster/');
       for (const name of ['nobody', 'Lola@uni.edu', 'lola', 'lola', 'lola', 'linked'])
         (await requestReset(name)).expect(204);
-      expect(await database.$queryRaw`SELECT body FROM mail_outbox`).toEqual(Array(3).fill({ body: '' }));
+      expect(await database.$queryRaw`SELECT body FROM mail_outbox WHERE origin = 'reset'`).toEqual(
+        Array(3).fill({ body: '' }),
+      );
       expect((await link('kim', { mail: true })).expect(409).detail).toBe('kim has no e-mail address');
 
       await eventually('the outbox is sent', async () => {

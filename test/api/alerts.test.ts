@@ -61,6 +61,7 @@ beforeAll(async () => {
     user: 'drvs',
     password: 'word',
   });
+  mails.length = 0;
   await set('webhooks.allowPrivateAddresses', true);
 });
 afterAll(async () => {
@@ -151,10 +152,10 @@ describe('alerts', () => {
     await watch.check(now + 64_000);
     expect(await of()).toBeUndefined();
     expect((await alerts('?state=resolved')).map(({ rule: name }) => name)).toContain('disk-half');
-    await until('two mails', () => mails.length >= 2, PATIENT_MS);
-    expect(mails[0]?.to).toEqual(['ops@example.org', 'night@example.org']);
+    await until('two mails for each', () => mails.length >= 4, PATIENT_MS);
+    expect(mails.slice(0, 2).map(({ to }) => to)).toEqual([['ops@example.org'], ['night@example.org']]);
     expect(mails[0]?.text).toContain('critical: disk-half of node/node1');
-    expect(mails[1]?.text).toContain('resolved: disk-half');
+    expect(mails[2]?.text).toContain('resolved: disk-half');
     // Its patterns do not name alerts: it got them because the rule names it.
     await until('two deliveries', () => receiver.received.length >= 2, PATIENT_MS);
     expect(receiver.received.map(({ kind, isSigned }) => [kind, isSigned])).toEqual([

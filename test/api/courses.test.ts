@@ -14,6 +14,7 @@ import { ApiClient } from '../support/api.js';
 import { graphqlCalls, restCalls } from '../support/api-surface.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 import { MemoryFiles } from '../support/memory-files.js';
+import { startSmtpServer } from '../support/smtp-server.js';
 
 const DAY_S = 86_400;
 const SMALL = { cpu: 1, memoryMiB: 256, diskGiB: 1 };
@@ -312,17 +313,24 @@ test('invitations are reissued for expired links, and never for a person who has
     field: 'mail',
   });
 
-  const value = { host: '127.0.0.1', port: 2525, from: 'drvs@example.edu' };
-  (await site.api.admin.send('PUT', '/settings/mail.smtp', { value })).expect(200);
+  await using smtp = await startSmtpServer();
+  (await site.api.admin.send('PUT', '/settings/mail.smtp', { value: smtp.setting })).expect(200);
   const mailed = await invite({ all: true, mail: true, language: 'es' });
   expect(mailed.items).toMatchObject([
     { user: 'i1', url: null, mailedTo: 'i1@example.edu' },
     { user: 'i2', url: expect.any(String), mailedTo: null },
   ]);
-  expect((await site.database.pool.query('SELECT recipients, subject FROM mail_outbox')).rows).toEqual([
-    { recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS: inv' },
-  ]);
+  expect(
+    (await site.database.pool.query("SELECT recipients, subject FROM mail_outbox WHERE origin <> 'test'"))
+      .rows,
+  ).toEqual([{ recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS: inv' }]);
   expect((await accept(items[1].url)).body).toMatchObject({ details: { reason: 'revoked' } });
+
+  await site.database.pool.query("UPDATE mail_outbox SET error = 'No such user' WHERE origin = 'invitation'");
+  const errors = async () => (await members('inv')).map(({ invitationError }) => invitationError);
+  expect(await errors()).toEqual(['No such user', null, null]);
+  await invite({ users: ['i1'], mail: true });
+  expect(await errors()).toEqual([null, null, null]);
 });
 
 async function handOut(course: string, contents: Record<string, string>, replace = false) {

@@ -3,6 +3,7 @@ import { DrvsError } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { environmentRepository } from '../../apps/api/src/environments/environment.repository.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
+import { startSmtpServer } from '../support/smtp-server.js';
 
 let started: StartedCluster;
 const submitted = [];
@@ -78,7 +79,8 @@ describe('an edit with a base keeps what another has changed since', () => {
     await rest('PUT', 'settings/environments.channels', { value: ['bioconda'] });
     expect(await edit('environments.channels', [], ['nvidia'])).toEqual({ value: '["bioconda","nvidia"]' });
 
-    const smtp = { host: '127.0.0.1', from: 'drvs@example.org', user: 'drvs', password: 'secret' };
+    await using server = await startSmtpServer();
+    const smtp = { ...server.setting, user: 'drvs', password: 'secret' };
     const { value: shown } = await rest('PUT', 'settings/mail.smtp', { value: smtp });
     expect(await edit('mail.smtp', shown, { ...smtp, user: 'other' })).toHaveProperty('value');
     expect(await edit('mail.smtp', shown, smtp)).toBe('StateConflict');

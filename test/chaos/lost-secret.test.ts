@@ -8,6 +8,7 @@ import pg from 'pg';
 import { openSecret } from '../../apps/api/src/server/secret/installation-secret.js';
 import { runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { Site, soon } from '../support/site.js';
+import { startSmtpServer } from '../support/smtp-server.js';
 import { ROOT } from '../support/stack.js';
 
 const TIMEOUT_MS = 300_000;
@@ -53,9 +54,8 @@ test(
     };
     const rekey = () => runCommand(['secret', 'rekey', '--yes', '--json'], env);
     await site.rest('POST', 'webhooks', { url: `${site.api.url}/hook`, events: ['quota.approved'] });
-    await site.rest('PUT', 'settings/mail.smtp', {
-      value: { host: '127.0.0.1', port: Number(new URL(site.api.url).port), from: 'drvs@example.org' },
-    });
+    await using smtp = await startSmtpServer();
+    await site.rest('PUT', 'settings/mail.smtp', { value: smtp.setting });
     const lives = await site.sleeper('lab', 'b');
     rmSync(secretFile);
     expect((await rekey()).stderr).toContain('an API process is running');

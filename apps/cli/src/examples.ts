@@ -125,6 +125,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs node maintain node1 node2 --parallel 2 --power-cycle',
   ],
   'op continue': ['drvs op continue 0192f3a0-0000-7000-8000-000000000000 node1'],
+  'mail test': ['drvs mail test ana@example.org'],
   'webhook create': ['drvs webhook create https://hooks.example.org/drvs --events drvm.*,node.down'],
   usage: ['drvs usage --by drvm --csv', 'drvs usage --from 2026-11-01 --to 2026-12-01'],
   'plan what-if': [

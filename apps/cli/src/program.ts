@@ -27,6 +27,7 @@ import { registerInventory } from './commands/inventory.js';
 import { registerJob } from './commands/job.js';
 import { registerLoan } from './commands/loan.js';
 import { registerLogin } from './commands/login.js';
+import { registerMail } from './commands/mail.js';
 import { registerNode } from './commands/node.js';
 import { registerOperation } from './commands/operation.js';
 import { registerPlan } from './commands/plan.js';
@@ -125,6 +126,7 @@ export function buildProgram(shell: Shell): Command {
   registerWebhook(program, shell);
   registerSecret(program, shell);
   registerSetting(program, shell);
+  registerMail(program, shell);
   registerEnergy(program, shell);
   registerEvent(program, shell);
   registerAudit(program, shell);

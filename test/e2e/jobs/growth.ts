@@ -86,6 +86,7 @@ export function growthTests() {
       'mail.smtp',
       JSON.stringify({ host: '127.0.0.1', port, from: 'drvs@example.org', requireTls: false }),
     );
+    expect(mails.splice(0)).toEqual([expect.stringContaining('Test message')]);
     const options = words('-Q -a 0-1 -J sweep --mail-type=END --mail-user=stranger@example.org');
     await asOwner(['run', 'lab', 'sbatch', ...options, '--wrap', 'exit $SLURM_ARRAY_TASK_ID']);
     await until('it arrives', async () => mails.length > 0);

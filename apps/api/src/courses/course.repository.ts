@@ -72,12 +72,15 @@ export function membersOf(tx: Transaction, courseId: string, withStaff = false):
       NOT u.disabled AND coalesce(u.expires_at > now(), true) AS "isActive",
       CASE WHEN u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL THEN 'accepted'
         WHEN l.expires_at IS NULL THEN 'none' WHEN l.expires_at > now() THEN 'pending' ELSE 'expired' END AS invitation,
-      l.expires_at AS "invitationExpiresAt"
+      l.expires_at AS "invitationExpiresAt",
+      -- A mail has the time of its transaction's start, which is before that of its link.
+      (SELECT error FROM mail_outbox WHERE user_id = u.id AND origin = 'invitation' AND created_at >= l.created_at - interval '1 minute'
+        ORDER BY id DESC LIMIT 1) AS "invitationError"
     FROM (SELECT course_id, user_id, seat_id FROM course_member
         UNION ALL SELECT course_id, user_id, NULL FROM course_staff WHERE ${withStaff}) m
       JOIN app_user u ON u.id = m.user_id LEFT JOIN course_seat s ON s.id = m.seat_id
       LEFT JOIN drvm d ON d.id = s.drvm_id
-      LEFT JOIN LATERAL (SELECT max(expires_at) AS expires_at FROM account_link
+      LEFT JOIN LATERAL (SELECT max(expires_at) AS expires_at, max(created_at) AS created_at FROM account_link
         WHERE user_id = u.id AND used_at IS NULL AND revoked_at IS NULL) l ON true
     WHERE m.course_id = ${courseId}::uuid ORDER BY u.name`;
 }

@@ -114,7 +114,15 @@ const renderCourse = (course: CourseView): string =>
 const renderMembers = (members: readonly CourseMemberView[]): string =>
   renderTable(
     ['USER', 'DISPLAY NAME', 'TEAM', 'DRVM', 'STATE', 'INVITATION', 'COLLECTED'],
-    members.map(({ user, displayName, team, drvm, drvmState, invitation, collection }) =>
-      [user, displayName, team, drvm, drvmState, invitation, collection?.outcome].map((cell) => cell || '-'),
+    members.map(({ user, displayName, team, drvm, drvmState, invitation, invitationError, collection }) =>
+      [
+        user,
+        displayName,
+        team,
+        drvm,
+        drvmState,
+        invitationError ? `not delivered: ${invitationError}` : invitation,
+        collection?.outcome,
+      ].map((cell) => cell || '-'),
     ),
   );

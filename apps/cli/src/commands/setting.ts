@@ -4,6 +4,7 @@ import { renderFacts } from '../output/table.js';
 import { formatInstant } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { jsonOrText } from './json-or-text.js';
+import { describeMailTest } from './mail.js';
 
 export function registerSetting(program: Command, shell: Shell): void {
   const setting = program.command('setting').description('manage cluster-wide limits and server settings');
@@ -45,7 +46,10 @@ export function registerSetting(program: Command, shell: Shell): void {
     .argument('<key>')
     .argument('<value>', 'a JSON value; anything else is taken as a string')
     .action(async (key: string, value: string) => {
-      shell.result(await shell.api.put('/settings/{key}', { key, body: { value: jsonOrText(value) } }), line);
+      const saved = await shell.api.put('/settings/{key}', { key, body: { value: jsonOrText(value) } });
+      shell.result(saved, line);
+      const { mailTest } = saved;
+      if (mailTest) shell.note(`${mailTest.error === null ? '' : 'warning: '}${describeMailTest(mailTest)}`);
     });
 
   setting

@@ -107,6 +107,7 @@ export const CourseQuery = graphql(`
       drvmId
       drvmState
       invitation
+      invitationError
       collection {
         ...CollectionFields
       }

@@ -15,6 +15,10 @@ export const SetSettingMutation = graphql(`
   mutation SetSetting($key: String!, $value: String!, $base: String) {
     setSetting(key: $key, value: $value, base: $base) {
       key
+      mailTest {
+        recipient
+        error
+      }
     }
   }
 `);

@@ -1,11 +1,13 @@
 import { z } from 'zod';
 import { Timestamp } from './common.js';
+import { MailTestView } from './mail.js';
 
 export const SettingView = z.object({
   key: z.string(),
   value: z.unknown().describe('Without secrets'),
   isDefault: z.boolean(),
   about: z.string(),
+  mailTest: MailTestView.optional().describe('Only when a mail server is saved, which sends a test message'),
 });
 export type SettingView = z.infer<typeof SettingView>;
 

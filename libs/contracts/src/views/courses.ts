@@ -57,6 +57,7 @@ export const CourseMemberView = Person.extend({
   drvmState: DrvmView.shape.state.nullable(),
   invitation: z.enum(['accepted', 'pending', 'expired', 'none']),
   invitationExpiresAt: Timestamp.nullable(),
+  invitationError: z.string().nullable().describe('Why the mail with the open invitation was not delivered'),
   collection: CollectionView.nullable().describe('The result of the last collection'),
 });
 export type CourseMemberView = z.infer<typeof CourseMemberView>;

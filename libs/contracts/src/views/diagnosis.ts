@@ -24,6 +24,7 @@ export const Finding = z.object({
     'cpus',
     'moves',
     'shared-accounts',
+    'mail',
   ]),
   subject: z.string().describe("A node's name, or `cluster`"),
   status: z.enum(['ok', 'warning', 'failed']),

@@ -4,15 +4,19 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import pg from 'pg';
 import { until } from '../../../../../test/support/cluster.js';
 import { postgresBin, startServerWithoutRoles } from '../../../../../test/support/postgres.js';
-import { createAuthority, issueServerIdentity } from '../../platform/certificates/authority.js';
+import {
+  type Authority,
+  createAuthority,
+  issueServerIdentity,
+} from '../../platform/certificates/authority.js';
 import { readConfig } from '../../platform/config/config.js';
 import { migrate } from '../../platform/database/migrator.js';
 import { runPostgresClient } from './postgres-client.js';
 
 const trusted = getCACertificates();
-let server;
-let authority;
-let data;
+let server: Awaited<ReturnType<typeof startServerWithoutRoles>>;
+let authority: Authority;
+let data: string;
 
 async function query(url, text) {
   const client = new pg.Client(url);

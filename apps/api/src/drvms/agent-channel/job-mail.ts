@@ -17,7 +17,15 @@ export async function queueJobMail(tx: Transaction, tenantId: string, event: Con
   const recent = await tx.$queryRaw<{ is_same: boolean }[]>`SELECT body = ${body} AS is_same FROM mail_outbox
     WHERE recipients = ${[user.email]}::text[] AND created_at > now() - interval '1 hour' LIMIT ${MAX_MAILS_PER_HOUR}`;
   if (recent.length === MAX_MAILS_PER_HOUR || (isResent && recent.some(({ is_same }) => is_same))) return;
-  await queueMail(tx, tenantId, [user.email], `[DRVS] ${data?.subject}`, body);
+  await queueMail(tx, {
+    origin: 'job',
+    name: user.name,
+    tenantId,
+    userId: user.id,
+    to: user.email,
+    subject: `[DRVS] ${data?.subject}`,
+    body,
+  });
 }
 
 /**
@@ -28,8 +36,8 @@ async function submitterOf(
   tx: Transaction,
   tenantId: string,
   { drvmId, data: { personId, user, submittedAt } = {} }: ContainerEvent,
-): Promise<{ email: string | null; disabled: boolean } | null> {
-  const select = { email: true, disabled: true };
+): Promise<{ id: string; name: string; email: string | null; disabled: boolean } | null> {
+  const select = { id: true, name: true, email: true, disabled: true };
   const mayUse = mayWorkIn({ id: drvmId, tenantId });
   if (personId !== undefined) {
     // A token without an owner has no address.

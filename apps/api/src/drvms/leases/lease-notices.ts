@@ -109,7 +109,15 @@ export async function mailNotices(
   for (const [person, own] of await byRecipient(tx, notices)) {
     if (!person.email) continue;
     const { subject, body } = leaseMail(person.displayName ?? person.name, own, portalUrl);
-    await queueMail(tx, null, [person.email], subject, body);
+    await queueMail(tx, {
+      origin: 'lease',
+      name: person.name,
+      tenantId: null,
+      userId: person.id,
+      to: person.email,
+      subject,
+      body,
+    });
   }
 }
 

@@ -140,7 +140,14 @@ export class LinksService {
       const mailedTo = mail ? user.email : null;
       if (mailedTo !== null) {
         const text = linkMail({ ...view, course }, url, user.displayName, language);
-        await queueSecretMail(tx, this.secrets, { tenantId: user.tenantId, to: mailedTo, ...text });
+        await queueSecretMail(tx, this.secrets, {
+          origin: purpose,
+          name: user.name,
+          tenantId: user.tenantId,
+          userId: user.id,
+          to: mailedTo,
+          ...text,
+        });
       }
       links.push({ ...view, url: mailedTo === null ? url : null, mailedTo });
     }

@@ -207,6 +207,12 @@ async function announce(
       `Subject: ${subject}`,
       `Since: ${alert.since.toISOString()}`,
     ];
-    await queueMail(tx, alert.tenantId, rule.mailTo, `[DRVS] ${text}`, lines.join('\n'));
+    const mail = {
+      name: rule.name,
+      tenantId: rule.tenantId,
+      subject: `[DRVS] ${text}`,
+      body: lines.join('\n'),
+    };
+    for (const to of new Set(rule.mailTo)) await queueMail(tx, { origin: 'alert', to, ...mail });
   }
 }

@@ -8,11 +8,13 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
 import { checkCourseAccounts, checkOpenGuests, checkSharedAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import { checkCpus } from './cpu-check.js';
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
+import { checkMail } from './mail-check.js';
 import { MoveCheck } from './move-check.js';
 import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
 import { checkPoolCapacity } from './pool-check.js';
@@ -44,6 +46,7 @@ export class DiagnosisService {
     private readonly database: Database,
     private readonly links: AgentLinks,
     private readonly moves: MoveCheck,
+    private readonly settings: SettingsService,
     @Inject(CONFIG) private readonly config: Config,
   ) {}
 
@@ -62,6 +65,7 @@ export class DiagnosisService {
         backups: await checkBackups(tx, Date.now()),
         'pool-capacity': await checkPoolCapacity(tx),
         images: await checkImages(tx, this.links),
+        mail: await checkMail(tx, (await this.settings.get('mail.smtp')) !== null),
       }),
       ...findingsOf('cluster', { 'shared-accounts': await checkOpenGuests(tx) }),
       ...checkCpus(

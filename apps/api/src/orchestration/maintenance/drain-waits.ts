@@ -135,13 +135,15 @@ export class DrainWaits {
           select: { id: true, email: true },
         });
         for (const { id, email } of people)
-          await queueMail(
-            tx,
+          await queueMail(tx, {
+            origin: 'drain',
+            name: node.name,
             tenantId,
-            [email!],
-            `[DRVS] ${node.name} waits for ${drvm.name}`,
-            [`${text}.`, ...causesFor(drvm, holders.get(id)), then].join('\n').toWellFormed(),
-          );
+            userId: id,
+            to: email!,
+            subject: `[DRVS] ${node.name} waits for ${drvm.name}`,
+            body: [`${text}.`, ...causesFor(drvm, holders.get(id)), then].join('\n').toWellFormed(),
+          });
       });
     }
   }

@@ -1,3 +1,4 @@
+import type { MailOrigin, MailTestView } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { MAX_ATTEMPTS, pauseMs } from '../background-jobs/delivery-retry.js';
 import { LedgerSession } from '../background-jobs/ledger-session.js';
@@ -7,7 +8,7 @@ import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
 import type { Smtp } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
-import { senderOf } from './sender.js';
+import { Mailer } from './mailer.js';
 
 const POLL_INTERVAL_MS = 2_000;
 const BATCH = 20;
@@ -57,73 +58,67 @@ export class MailDispatcher extends RecurringService {
     const mails = await this.database.unrestricted.$queryRaw<MailRow[]>`
       SELECT id, recipients, subject, body, sealed_body AS sealed, attempts FROM mail_outbox
       WHERE state = 'pending' AND (retry_at IS NULL OR retry_at <= now()) ORDER BY id LIMIT ${BATCH}`;
-    for (const mail of mails) if (!signal.aborted) await this.#send(smtp, mail);
+    const mailer = new Mailer(smtp, SMTP_TIMEOUT_MS);
+    for (const mail of mails) if (!signal.aborted) await this.#send(mailer, mail);
   }
 
-  async #send(smtp: Smtp, mail: MailRow): Promise<void> {
-    const { createTransport } = await import('nodemailer');
-    const transport = createTransport({
-      host: smtp.host,
-      port: smtp.port,
-      secure: smtp.secure,
-      requireTLS: smtp.requireTls,
-      auth: smtp.user === undefined ? undefined : { user: smtp.user, pass: smtp.password ?? '' },
-      connectionTimeout: SMTP_TIMEOUT_MS,
-      greetingTimeout: SMTP_TIMEOUT_MS,
-      socketTimeout: SMTP_TIMEOUT_MS,
-      disableFileAccess: true,
-      disableUrlAccess: true,
-    });
+  async #send(mailer: Mailer, mail: MailRow): Promise<void> {
     const { unrestricted } = this.database;
-    const sender = senderOf(smtp.from);
-    try {
-      await transport.sendMail({
-        // Without an address, the mail has the null sender, which some relays replace with their own.
-        from: sender ?? undefined,
-        to: mail.recipients,
-        subject: mail.subject,
-        text: mail.sealed ? this.secrets.open(mail.sealed, SEALED_FOR).toString() : mail.body,
-        // The same at each attempt: a reader's program shows one that came twice once.
-        messageId: `<drvs-${mail.id}@${sender?.address.split('@').at(-1) ?? 'drvs'}>`,
-        headers: { 'Auto-Submitted': 'auto-generated' },
-      });
+    const { id, recipients: to, subject, body, sealed } = mail;
+    const text = (): string => (sealed ? this.secrets.open(sealed, SEALED_FOR).toString() : body);
+    const refusal = await Promise.try(() => mailer.send({ id, to, subject, text: text() })).catch(
+      // The installation's secret has changed since the body was sealed.
+      ({ message }: Error) => ({ error: message, isPermanent: false }),
+    );
+    if (refusal === null) {
       await unrestricted.$executeRaw`
         UPDATE mail_outbox SET state = 'sent', attempts = attempts + 1, ended_at = now(), error = NULL, sealed_body = NULL
-        WHERE id = ${mail.id}`;
-    } catch (error) {
-      const message = (error as Error).message.slice(0, 500);
-      const isDead = mail.attempts + 1 >= MAX_ATTEMPTS;
-      const pause = pauseMs(mail.attempts + 1, Math.random()) / 1_000;
-      await unrestricted.$executeRaw`
-        UPDATE mail_outbox SET attempts = attempts + 1, error = ${message},
-          state = ${isDead ? 'dead' : 'pending'}, ended_at = CASE WHEN ${isDead} THEN now() END,
-          retry_at = now() + make_interval(secs => ${pause}::float8)
-        WHERE id = ${mail.id}`;
-      this.#logger.warn(`mail ${mail.id} ${isDead ? 'failed permanently' : 'will be retried'}: ${message}`);
-    } finally {
-      transport.close();
+        WHERE id = ${id}`;
+      return;
     }
+    const isDead = refusal.isPermanent || mail.attempts + 1 >= MAX_ATTEMPTS;
+    const pause = pauseMs(mail.attempts + 1, Math.random()) / 1_000;
+    await unrestricted.$executeRaw`
+      UPDATE mail_outbox SET attempts = attempts + 1, error = ${refusal.error},
+        state = ${isDead ? 'dead' : 'pending'}, ended_at = CASE WHEN ${isDead} THEN now() END,
+        sealed_body = CASE WHEN NOT ${isDead} THEN sealed_body END,
+        retry_at = now() + make_interval(secs => ${pause}::float8)
+      WHERE id = ${id}`;
+    this.#logger.warn(`mail ${id} ${isDead ? 'failed permanently' : 'will be retried'}: ${refusal.error}`);
   }
 }
 
-export async function queueMail(
-  tx: Transaction,
-  tenantId: string | null,
-  to: string[],
-  subject: string,
-  body: string,
-): Promise<void> {
-  await tx.$executeRaw`INSERT INTO mail_outbox (tenant_id, recipients, subject, body)
-    VALUES (${tenantId}::uuid, ${to}::text[], ${subject.slice(0, 200)}, ${body})`;
+export interface Mail {
+  origin: MailOrigin;
+  /** The alert rule, the user or the node that the origin concerns. */
+  name?: string;
+  tenantId: string | null;
+  /** The user to whom it goes, who may see its failure. */
+  userId?: string;
+  /** One address, so that a server cannot accept a mail for only some of its recipients. */
+  to: string;
+  subject: string;
+  body: string;
 }
 
-/** For a body that holds a credential: the outbox keeps it sealed, and only until it is sent. */
-export async function queueSecretMail(
+export async function queueMail(tx: Transaction, mail: Mail, sealedBody?: Uint8Array): Promise<void> {
+  const { origin, name = null, tenantId, userId = null, to, subject, body } = mail;
+  await tx.$executeRaw`INSERT INTO mail_outbox (origin, origin_name, tenant_id, user_id, recipients, subject, body, sealed_body)
+    VALUES (${origin}, ${name}, ${tenantId}::uuid, ${userId}::uuid, ${[to]}::text[], ${subject.slice(0, 200)}, ${body},
+      ${sealedBody ?? null}::bytea)`;
+}
+
+/** For a body that holds a credential: the outbox keeps it sealed, and only until it is sent or given up. */
+export const queueSecretMail = (tx: Transaction, secrets: SecretBox, mail: Mail): Promise<void> =>
+  queueMail(tx, { ...mail, body: '' }, secrets.seal(Buffer.from(mail.body), SEALED_FOR));
+
+/** A test is not tried again. One that has passed makes the waiting mail due. */
+export async function recordTest(
   tx: Transaction,
-  secrets: SecretBox,
-  { tenantId, to, subject, body }: { tenantId: string | null; to: string; subject: string; body: string },
+  subject: string,
+  { recipient, error }: MailTestView,
 ): Promise<void> {
-  const sealed = secrets.seal(Buffer.from(body), SEALED_FOR);
-  await tx.$executeRaw`INSERT INTO mail_outbox (tenant_id, recipients, subject, body, sealed_body)
-    VALUES (${tenantId}::uuid, ${[to]}::text[], ${subject}, '', ${sealed})`;
+  await tx.$executeRaw`INSERT INTO mail_outbox (origin, recipients, subject, body, state, attempts, error, ended_at)
+    VALUES ('test', ${[recipient]}::text[], ${subject}, '', ${error === null ? 'sent' : 'dead'}, 1, ${error}, now())`;
+  if (error === null) await tx.$executeRaw`UPDATE mail_outbox SET retry_at = NULL WHERE state = 'pending'`;
 }

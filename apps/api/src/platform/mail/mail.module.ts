@@ -1,5 +1,8 @@
-import { Module } from '@nestjs/common';
+import { Global, Module } from '@nestjs/common';
+import { MailController } from './mail.controller.js';
+import { MailService } from './mail.service.js';
 import { MailDispatcher } from './mail-dispatcher.js';
 
-@Module({ providers: [MailDispatcher] })
+@Global()
+@Module({ controllers: [MailController], providers: [MailDispatcher, MailService], exports: [MailService] })
 export class MailModule {}

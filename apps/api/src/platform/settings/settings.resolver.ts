@@ -1,4 +1,4 @@
-import { SettingView, SiteView } from '@drvs/contracts';
+import { MailTestView, SettingView, SiteView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../access/actor.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
@@ -9,6 +9,7 @@ import { SettingsService } from './settings.service.js';
 import { SiteService } from './site.service.js';
 
 const Site = objectType('Site', SiteView);
+export const MailTest = objectType('MailTest', MailTestView);
 const Setting = objectType('Setting', SettingView.extend({ value: jsonText('The value without secrets') }));
 type Setting = InstanceType<typeof Setting>;
 

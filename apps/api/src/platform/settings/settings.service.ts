@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { DrvsError, msg, type SettingView } from '@drvs/contracts';
+import { DrvsError, type MailTestView, msg, type SettingView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { Prisma } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
@@ -11,16 +11,26 @@ import { mergeEdits } from '../graphql/merge-edits.js';
 import { issueText } from '../http/issue-text.js';
 import { HIDDEN } from './backup-settings.js';
 import { settingRepository } from './setting.repository.js';
-import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingShape, type SettingValue } from './settings.js';
+import {
+  SETTING_KEYS,
+  SETTINGS,
+  type SettingKey,
+  type SettingShape,
+  type SettingValue,
+  type Smtp,
+} from './settings.js';
 
 /** A value set in another API process holds here after this at the latest. */
 const FRESH_MS = 2_000;
 const VALUE = { name: 'setting-value', text: 'SELECT value FROM setting WHERE key = $1' };
 
+type MailTester = (actor: Actor, smtp: Smtp) => Promise<MailTestView>;
+
 /** What supra-administrators have set, and what holds where they have not. */
 @Injectable()
 export class SettingsService {
   #changes = 0;
+  #testMail: MailTester | undefined;
   readonly #known = new Map<SettingKey, { value: unknown; until: number }>();
 
   constructor(
@@ -28,6 +38,11 @@ export class SettingsService {
     private readonly secrets: SecretBox,
     private readonly audit: AuditService,
   ) {}
+
+  /** Called by the mail module, which depends on this one. */
+  testMailWith(tester: MailTester): void {
+    this.#testMail = tester;
+  }
 
   async get<K extends SettingKey>(key: K): Promise<SettingValue<K>> {
     const known = this.#known.get(key);
@@ -62,7 +77,9 @@ export class SettingsService {
       return value;
     });
     this.#forget(key);
-    return this.#view(key, stored);
+    const mailTest =
+      key === 'mail.smtp' && stored !== null && (await this.#testMail?.(actor, stored as Smtp));
+    return { ...this.#view(key, stored), ...(mailTest && { mailTest }) };
   }
 
   async #merged(tx: Transaction, key: SettingKey, base: unknown, edited: unknown): Promise<unknown> {

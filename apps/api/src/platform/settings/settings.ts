@@ -10,24 +10,41 @@ const Rate = z.strictObject({
 });
 export type Rate = z.infer<typeof Rate>;
 
-const Smtp = z.strictObject({
-  host: z.string().min(1).max(255),
-  port: z.int().min(1).max(65_535).default(587),
-  /** TLS from the first byte (port 465); without it STARTTLS is used where the server offers it. */
-  secure: z.boolean().default(false),
-  /** Refuse to send over a connection that STARTTLS does not protect. */
-  requireTls: z.boolean().default(false),
-  user: z.string().max(255).optional(),
-  password: z.string().max(1000).optional(),
-  from: z.string().min(3).max(320),
-});
-export type Smtp = z.infer<typeof Smtp>;
-
 /** Tokens over the network in the open are nobody's wish but a test's. */
 const isSafeIssuer = (text: string): boolean => {
   const { protocol, hostname } = new URL(text);
   return protocol === 'https:' || (protocol === 'http:' && ['127.0.0.1', 'localhost'].includes(hostname));
 };
+
+const Smtp = z
+  .strictObject({
+    host: z.string().min(1).max(255),
+    port: z.int().min(1).max(65_535).default(587),
+    /** TLS from the first byte (port 465); without it STARTTLS is used where the server offers it. */
+    secure: z.boolean().default(false),
+    /** Refuse to send over a connection that STARTTLS does not protect. */
+    requireTls: z.boolean().default(false),
+    user: z.string().max(255).optional(),
+    password: z.string().max(1000).optional(),
+    /** With these, `user` signs in by OAuth 2.0 client credentials (XOAUTH2) instead of a password. */
+    tokenUrl: z
+      .url()
+      .max(500)
+      .refine((url) => URL.canParse(url) && isSafeIssuer(url), 'the URL must use https')
+      .optional(),
+    clientId: z.string().min(1).max(500).optional(),
+    clientSecret: z.string().min(1).max(1000).optional(),
+    scope: z.string().min(1).max(500).optional(),
+    from: z.string().min(3).max(320),
+  })
+  .refine(
+    ({ user, tokenUrl, clientId, clientSecret }) =>
+      (tokenUrl ?? clientId ?? clientSecret) === undefined ||
+      Boolean(user && tokenUrl && clientId && clientSecret),
+    'OAuth needs user, tokenUrl, clientId and clientSecret',
+  );
+export type Smtp = z.infer<typeof Smtp>;
+
 const GroupRule = z
   .strictObject({
     group: z.string().min(1).max(500),
@@ -197,7 +214,7 @@ export const SETTINGS = {
     schema: Smtp.nullable(),
     default: null,
     about: 'the SMTP server for outgoing mail; null: no mail',
-    secrets: ['password'],
+    secrets: ['password', 'clientSecret'],
   }),
   'signIn.provider': setting({
     schema: IdentityProvider.nullable(),

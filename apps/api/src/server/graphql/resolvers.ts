@@ -67,6 +67,7 @@ import { PowerResolver } from '../../orchestration/power/power.resolver.js';
 import { RefreshResolver } from '../../orchestration/refresh/refresh.resolver.js';
 import { SchedulesResolver } from '../../orchestration/schedules/schedules.resolver.js';
 import { AuditResolver } from '../../platform/audit/audit.resolver.js';
+import { MailResolver } from '../../platform/mail/mail.resolver.js';
 import { SettingsResolver } from '../../platform/settings/settings.resolver.js';
 import { AuthorityResolver } from '../../platform/tls/authority.resolver.js';
 
@@ -96,6 +97,7 @@ export const RESOLVERS = [
   TelemetryResolver,
   UsageResolver,
   SettingsResolver,
+  MailResolver,
   LeasesResolver,
   DrvmRulesResolver,
   TemplatesResolver,

@@ -253,6 +253,7 @@ const COUNTERPARTS = {
   },
   sessions: { list: 'sessions', end: 'endSession', endOthers: 'endSessions' },
   selfService: { home: 'home', show: 'selfService', enable: 'setSelfService', disable: 'setSelfService' },
+  mail: { failures: 'mailFailures', test: 'testMail' },
   settings: { list: 'settings', set: 'setSetting', unset: 'unsetSetting' },
   site: { show: 'site' },
   sharing: { show: 'sharing', setOwner: 'setDrvmOwner', share: 'shareDrvm', unshare: 'unshareDrvm' },

@@ -3,6 +3,7 @@ import { SimpleGrid, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { ProfileQuery } from '@/graphql/account';
 import { Awaited } from '@/parts/awaited';
+import { MailFailures } from '@/parts/mail-failures';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
 import { SessionList } from '@/parts/session-list';
@@ -41,6 +42,7 @@ export function AccountScreen() {
       {isOneself && !data && <Awaited error={error} onRetry={refresh} height={360} />}
       {isOneself && data && (
         <>
+          <MailFailures isShown={({ recipient }) => recipient === data.user.email} />
           <SimpleGrid cols={{ base: 1, md: 2 }} spacing="lg">
             <ProfileForm saved={data.user} onDone={refresh} />
             <PasswordForm />

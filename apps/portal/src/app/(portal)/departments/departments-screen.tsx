@@ -15,6 +15,7 @@ import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListTable } from '@/parts/list-table';
 import { useAllPages } from '@/parts/lists/use-all-pages';
+import { MailFailures } from '@/parts/mail-failures';
 import { MenuItem } from '@/parts/menu';
 import { Meter } from '@/parts/meter';
 import { RowMenu } from '@/parts/row-menu';
@@ -156,6 +157,7 @@ export function DepartmentsScreen() {
         </ListTable>
       )}
       <QuotaRequests departments={departments} onDecided={refresh} />
+      <MailFailures isShown={({ origin }) => origin === 'invitation' || origin === 'reset'} />
       <PeoplePanel people={people} departments={names} onChanged={refresh} />
       {asked?.about === 'department' && (
         <DepartmentDialog department={asked.department} onClose={close} onDone={refresh} />

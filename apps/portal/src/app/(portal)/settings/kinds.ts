@@ -10,6 +10,10 @@ export interface Smtp {
   requireTls?: boolean;
   user?: string;
   password?: string;
+  tokenUrl?: string;
+  clientId?: string;
+  clientSecret?: string;
+  scope?: string;
   from: string;
 }
 export interface GroupRule {
@@ -74,7 +78,11 @@ export function settingOf(key: string, json: string): Setting {
   if (key === 'mail.smtp') {
     const smtp = value as Smtp | null;
     const hasPassword = smtp?.password !== undefined;
-    return { kind: 'smtp', value: smtp && { ...smtp, password: undefined }, hasPassword };
+    return {
+      kind: 'smtp',
+      value: smtp && { ...smtp, password: undefined, clientSecret: undefined },
+      hasPassword,
+    };
   }
   if (key === 'signIn.provider') {
     const provider = value as Provider | null;

@@ -11,6 +11,7 @@ import { type DialogEnds } from '@/parts/form-dialog';
 import { Refusal } from '@/parts/refusal';
 import { Detail } from '@/parts/small';
 import type { Setting } from './kinds';
+import { MailTestResult } from './mail-test';
 import { SettingFields } from './setting-fields';
 
 /** Another value for a setting, or the one that holds without any. */
@@ -37,8 +38,15 @@ export default function SettingDialog({
   const [, unset] = useMutation(UnsetSettingMutation);
   const submit = async () => {
     const response = await set({ key: name, value: JSON.stringify(typed.value), base });
-    if (!response.error) onDone();
+    if (!response.error && !response.data?.setSetting.mailTest) onDone();
   };
+  const mailTest = keeping.data?.setSetting.mailTest;
+  if (mailTest)
+    return (
+      <Dialog onClose={onDone} title={t('smtp.saved')}>
+        <MailTestResult test={mailTest} onClose={onDone} />
+      </Dialog>
+    );
   if (isResetting)
     return (
       <ConfirmDialog

@@ -168,7 +168,12 @@ function SmtpFields({
 }) {
   const t = useTranslations('settings');
   const [known] = useState(smtp);
-  const field = (name: 'host' | 'from' | 'user' | 'password', empty?: string) => ({
+  const usesOAuth = smtp?.tokenUrl !== undefined;
+  const unset = { password: undefined, clientId: undefined, clientSecret: undefined, scope: undefined };
+  const field = (
+    name: 'host' | 'from' | 'user' | 'password' | 'tokenUrl' | 'clientId' | 'clientSecret' | 'scope',
+    empty?: string,
+  ) => ({
     label: t(`smtp.${name}`),
     value: smtp?.[name] ?? '',
     onChange: (event: ChangeEvent<HTMLInputElement>) =>
@@ -197,12 +202,31 @@ function SmtpFields({
             />
           </SimpleGrid>
           <TextInput required type="email" {...field('from', '')} />
+          <Switch
+            label={t('smtp.usesOAuth')}
+            checked={usesOAuth}
+            onChange={(event) =>
+              onChange({ ...smtp, ...unset, tokenUrl: event.currentTarget.checked ? '' : undefined })
+            }
+          />
+          {usesOAuth && (
+            <>
+              <TextInput
+                required
+                type="url"
+                description={t('smtp.tokenUrlHint')}
+                {...field('tokenUrl', '')}
+              />
+              <TextInput required {...field('clientId')} />
+              <TextInput description={t('smtp.scopeHint')} {...field('scope')} />
+            </>
+          )}
           <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-            <TextInput autoComplete="off" {...field('user')} />
+            <TextInput autoComplete="off" required={usesOAuth} {...field('user')} />
             <PasswordInput
               autoComplete="off"
-              required={hasPassword && smtp.user !== undefined}
-              {...field('password')}
+              required={usesOAuth || (hasPassword && smtp.user !== undefined)}
+              {...field(usesOAuth ? 'clientSecret' : 'password')}
               visibilityToggleButtonProps={{ 'aria-label': t('smtp.showPassword') }}
             />
           </SimpleGrid>

@@ -7,6 +7,7 @@ import type { SettingsQuery as QueryData } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
 import { SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
+import { MailFailures } from '@/parts/mail-failures';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
 import { Detail, SmallButton } from '@/parts/small';
@@ -16,6 +17,7 @@ import { useViewer } from '@/session/session';
 import { type Setting, settingOf } from './kinds';
 
 const SettingDialog = dynamic(() => import('./setting-dialog'), { ssr: false });
+const MailTestDialog = dynamic(() => import('./mail-test'), { ssr: false });
 /** The API's status, for administrators. */
 const ENDPOINTS = ['/readyz', '/metrics', '/api/v1/openapi.json'] as const;
 
@@ -27,6 +29,8 @@ export function SettingsScreen() {
   const viewer = useViewer();
   const { data, error, refresh } = usePolledQuery({ query: SettingsQuery });
   const [changed, setChanged] = useState<Row | null>(null);
+  const tMail = useTranslations('mail');
+  const [isTesting, setTesting] = useState(false);
   const words = useValueWords();
   const mayChange = viewer.role === 'supra-admin';
   if (!data) return <Awaited error={error} onRetry={refresh} height={420} />;
@@ -37,12 +41,20 @@ export function SettingsScreen() {
     setChanged(null);
     refresh();
   };
+  const hasMail = data.settings.some(({ key, value }) => key === 'mail.smtp' && value !== 'null');
+  const testButton = mayChange && hasMail && (
+    <SmallButton onClick={() => setTesting(true)}>{tMail('test')}</SmallButton>
+  );
   const about = ({ key, about }: Row) => (t.has(`names.${key}`) ? t(`names.${key}`) : about);
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')} />
       {[...groups].map(([group, rows]) => (
-        <Section key={group} title={t.has(`groups.${group}`) ? t(`groups.${group}`) : group}>
+        <Section
+          key={group}
+          title={t.has(`groups.${group}`) ? t(`groups.${group}`) : group}
+          aside={group === 'mail' && testButton}
+        >
           <Table isFacts>
             {rows.map((row) => (
               <tr key={row.key}>
@@ -75,6 +87,7 @@ export function SettingsScreen() {
               </tr>
             ))}
           </Table>
+          {group === 'mail' && <MailFailures />}
         </Section>
       ))}
       <Section title={t('watching')}>
@@ -89,6 +102,7 @@ export function SettingsScreen() {
           ))}
         </List>
       </Section>
+      {isTesting && <MailTestDialog onClose={() => setTesting(false)} />}
       {changed && (
         <SettingDialog
           name={changed.key}

@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import { WebhooksQuery } from '@/graphql/webhooks';
 import { Awaited } from '@/parts/awaited';
 import Link from '@/parts/link';
+import { MailFailures } from '@/parts/mail-failures';
 import { ScreenHead } from '@/parts/screen-head';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, seesUsage, useViewer } from '@/session/session';
@@ -34,6 +35,7 @@ export function RulesScreen() {
         <Text>{t('title')}</Text>
       </Breadcrumbs>
       <ScreenHead title={t('title')} what={t('what')} />
+      <MailFailures isShown={({ origin }) => origin === 'alert'} />
       <RulesPanel webhooks={webhooks ?? []} mayChange={mayChange} />
       {seesWebhooks &&
         (webhooks ? (

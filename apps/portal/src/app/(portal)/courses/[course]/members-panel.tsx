@@ -133,6 +133,11 @@ export function MembersPanel({
               {hasTeams && <td>{person.team}</td>}
               <td>
                 <Tag color={COLORS[person.invitation] ?? 'gray'}>{invitationOf(person.invitation)}</Tag>
+                {person.invitationError && (
+                  <Text size="xs" style={{ overflowWrap: 'anywhere' }}>
+                    {t('invitations.undelivered', { error: person.invitationError })}
+                  </Text>
+                )}
               </td>
               <td>
                 {person.drvm && person.drvmId ? (
