@@ -1,13 +1,11 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Database } from '../../apps/api/src/platform/database/database.js';
 import { MailDispatcher, queueMail } from '../../apps/api/src/platform/mail/mail-dispatcher.js';
-import { execute } from '../../apps/cli/src/execute.js';
-import { Shell } from '../../apps/cli/src/shell.js';
 import { startApi, type TestApi } from '../support/api.js';
+import { runInProcess } from '../support/in-process-command.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { startSmtpServer } from '../support/smtp-server.js';
 
@@ -109,12 +107,8 @@ test('a bounced invitation is shown to its department and in doctor, until anoth
 });
 
 test('the commands print the result of a test, and list the failures', async () => {
-  async function drvs(...words) {
-    const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()];
-    using shell = new Shell({ DRVS_URL: api.url, DRVS_TOKEN: api.admin.token }, stdin, stdout, stderr);
-    const code = await execute(shell, words);
-    return { code, stdout: await text(stdout.end()), stderr: await text(stderr.end()) };
-  }
+  const env = { DRVS_URL: api.url, DRVS_TOKEN: api.admin.token };
+  const drvs = (...words) => runInProcess(words, process.cwd(), env);
   expect((await drvs('setting', 'set', 'mail.smtp', JSON.stringify(smtp.setting))).stderr).toContain(
     'the mail server accepted a test message to drvs@example.org',
   );
