@@ -4,10 +4,10 @@ import { Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
 import { noteWarnings } from './warnings.js';
 
-/** All files of a DRVM as they were at one moment. */
 /** The API's own error should arrive first. */
 const silenceMs = MAX_SNAPSHOT_MS + 60_000;
 
+/** All files of a DRVM as they were at one moment. */
 export function registerSnapshots(drvm: Command, shell: Shell): void {
   drvm
     .command('snapshot')
