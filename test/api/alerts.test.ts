@@ -96,6 +96,7 @@ describe('alerts', () => {
       'drvm-disk-full',
       'drvm-unprotected',
       'node-down',
+      'node-unhealthy',
       'operation-failed',
       'power-failed',
       'quarantined-data',

@@ -50,6 +50,8 @@ export class AgentPeer {
   /** Called before a method does its work; what it throws is the answer, what it waits for delays it. */
   before: (method: AgentMethod, drvmId: string | undefined, params: unknown) => void | Promise<void> = () =>
     undefined;
+  /** The result of its health check. */
+  health: { name: string; passed: boolean; detail: string }[] = [];
   /** What its containers report. */
   resumeRefusal: ResumeRefusal | undefined;
   resumeLoss: string | undefined;
@@ -249,7 +251,8 @@ export class AgentPeer {
       method === 'cluster.propose'
     )
       throw new DrvsError('NotFound', `no ${method} here`);
-    if (method !== 'container.call' && method !== 'drvm.list') this.calls.push({ method, drvmId });
+    if (!['container.call', 'drvm.list', 'node.checkHealth'].includes(method))
+      this.calls.push({ method, drvmId });
     await this.before(method, drvmId, raw);
     switch (method) {
       case 'drvm.prepare': {
@@ -323,6 +326,8 @@ export class AgentPeer {
         return { wasFound: true };
       case 'node.check':
         return soundCheck();
+      case 'node.checkHealth':
+        return this.health;
       case 'node.checkFolders':
       case 'node.checkOutbound':
       case 'node.diagnose':

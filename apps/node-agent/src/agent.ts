@@ -172,7 +172,15 @@ export class Agent {
     membership.sample(heartbeat);
     const known = this.#beats++ % KNOWN_EVERY_BEATS === 0 ? membership.known() : undefined;
     const roster = known && membership.roster?.report();
-    return { ...heartbeat, energy: this.#energy.read(), known, roster, agent: membership.refusals() };
+    const needsCheck = this.parts.jobHooks.hasUnreportedFailure || undefined;
+    return {
+      ...heartbeat,
+      energy: this.#energy.read(),
+      known,
+      roster,
+      agent: membership.refusals(),
+      needsCheck,
+    };
   }
 
   #beat(): void {

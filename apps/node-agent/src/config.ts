@@ -18,6 +18,9 @@ const Words = z
   .max(4_096)
   .transform((text) => text.trim().split(/\s+/));
 
+/** A command that runs as the agent's user. It is not looked up in a PATH. */
+const SiteCommand = Words.refine(([program]) => program?.startsWith('/'), 'must begin with an absolute path');
+
 /** By the name that programs will see. */
 const Declared = GivenDevice.pick({ name: true, path: true });
 
@@ -88,6 +91,11 @@ const Settings = z.object({
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
   /** A program that gives a folder of the pool a quota. */
   DRVS_POOL_QUOTA_COMMAND: z.string().startsWith('/', 'must be an absolute path').optional(),
+  /** Checks the node every minute, such as NHC. */
+  DRVS_HEALTH_COMMAND: SiteCommand.optional(),
+  /** These run before and after each job on the node. */
+  DRVS_PROLOG: SiteCommand.optional(),
+  DRVS_EPILOG: SiteCommand.optional(),
   /** Lets native programs use Intel AMX, which pins them. */
   DRVS_AMX: z.enum(['on', 'off']).default('off'),
   /** Saves the programs before SIGUSR2 stops the containers. */
@@ -125,6 +133,9 @@ export interface AgentConfig {
   cdiFolders?: readonly string[];
   scratchFolder?: string;
   quotaCommand?: string;
+  healthCommand?: readonly string[];
+  prolog?: readonly string[];
+  epilog?: readonly string[];
   allowsAmx?: boolean;
   suspendsAtStop?: boolean;
   guestCpu?: string;
@@ -260,6 +271,9 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     cdiFolders: settings.DRVS_CDI,
     scratchFolder: settings.DRVS_SCRATCH,
     quotaCommand: settings.DRVS_POOL_QUOTA_COMMAND,
+    healthCommand: settings.DRVS_HEALTH_COMMAND,
+    prolog: settings.DRVS_PROLOG,
+    epilog: settings.DRVS_EPILOG,
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     guestCpu: settings.DRVS_GUEST_CPU,
     allowsAmx: settings.DRVS_AMX === 'on',

@@ -10,12 +10,15 @@ import {
   detectPrivileges,
   EnvironmentJobs,
   enterContainerScope,
+  HealthCheck,
   Hierarchies,
   ImageJobs,
   ImagePool,
   ImageStore,
+  JobHooks,
   NodeKey,
   Pool,
+  SiteCommands,
 } from '@drvs/dvos/host';
 import { Membership } from './cluster/membership.js';
 import type { AgentConfig } from './config.js';
@@ -83,18 +86,24 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     log.warn({ err }, 'NVIDIA device nodes not created'),
   );
   await nvidiaNodes.createMissing();
+  const siteCommands = new SiteCommands(join(data.path, 'site-commands'), config.nodeName);
+  const jobHooks = new JobHooks(siteCommands, config, log);
+  const checked = {
+    pool,
+    privateFolders,
+    scratchFolder: config.scratchFolder ?? join(data.path, 'scratch'),
+    findGpus: () => findGpus(config.cdiFolders),
+  };
   const drivers = new Drivers({
+    ...checked,
+    jobHooks,
     networkKey,
     scope,
     hierarchies,
     privileges,
-    pool,
     images,
     apiHost,
-    privateFolders,
-    scratchFolder: config.scratchFolder ?? join(data.path, 'scratch'),
     containersFolder: join(data.path, 'containers'),
-    findGpus: () => findGpus(config.cdiFolders),
     guestCpu: config.guestCpu,
     allowsAmx: config.allowsAmx === true,
     programPath: programBeside,
@@ -144,6 +153,8 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     privateFolders,
     networkKey,
     drivers,
+    jobHooks,
+    health: new HealthCheck(checked, jobHooks, siteCommands, config.healthCommand),
     nvidiaNodes,
     imageJobs,
     environmentJobs: new EnvironmentJobs(join(data.path, 'environment-work'), pool, hierarchies),

@@ -85,6 +85,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     ),
   );
   serve('node.check', () => checkNode(data.path));
+  serve('node.checkHealth', ({ isProbe, ...needs }) => parts.health.run(needs, isProbe));
   serve('node.diagnose', async () => {
     const [ofPool, checkpoints, versions] = await Promise.all([
       pool.diagnose(),

@@ -11,6 +11,7 @@ import { JobCounts } from './job-queue.js';
 import type { MethodContract } from './method-contract.js';
 import { SiteAccess } from './network-grants.js';
 import { NodeCheck } from './node-check.js';
+import { HealthItem, HealthNeeds } from './node-health.js';
 import { StoredCopy } from './quarantine.js';
 import { isVersion } from './releases.js';
 import { NodeInventory } from './resources.js';
@@ -163,6 +164,8 @@ export const Heartbeat = z.object({
   roster: RosterReport.optional(),
   /** What the agent did not take at its port for other agents, since its process (`incarnation`) started. */
   agent: ContainerState.pick({ incarnation: true, refused: true }).optional(),
+  /** A prolog or an epilog has failed, and no health check has reported that yet. */
+  needsCheck: z.boolean().optional(),
 });
 export type Heartbeat = z.infer<typeof Heartbeat>;
 
@@ -249,6 +252,12 @@ export const AgentMethods = {
   'node.connect': { params: LinkTicket, result: z.object({}) },
   /** The burn-in check of CPU, memory, disk and clock: seconds, and harmless beside running containers. */
   'node.check': { params: z.object({}), result: NodeCheck },
+  /** The health check. A probe only confirms a failure: it repeats recent failures of the prolog and epilog, and clears none. */
+  'node.checkHealth': {
+    tags: ['routine'],
+    params: HealthNeeds.extend({ isProbe: z.boolean() }),
+    result: z.array(HealthItem),
+  },
   /** The checks of `drvs doctor` that only the node can make. One that does not apply is left out. */
   'node.diagnose': {
     params: z.object({}),

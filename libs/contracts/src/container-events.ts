@@ -24,6 +24,10 @@ export const ContainerEvent = z.object({
     'job.history-wanted',
     /** For the API alone, which audits it: a manager has acted on the work of another person. Data: `by`, `action`, `owner` and `subject`. */
     'account.overridden',
+    /** For the API alone, which checks the health of the event's node: jobs have failed quickly there. */
+    'node.check-wanted',
+    /** For the API alone: `scontrol update` of the event's node. Data: `personId`, and a `reason` unless it is to be uncordoned. */
+    'node.cordon-wanted',
     'guest.power-cut',
     'guest.powered-off',
     'guest.not-frozen',

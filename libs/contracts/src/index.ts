@@ -40,6 +40,7 @@ export * from './method-lookup.js';
 export * from './migration-preview.js';
 export * from './network-grants.js';
 export * from './node-check.js';
+export * from './node-health.js';
 export * from './node-kinds.js';
 export * from './people.js';
 export * from './personal-disk.js';

@@ -138,6 +138,8 @@ export const TaskIdentity = z.object({
   container: TaskContainer.optional(),
   /** The person whose limit on work outside the queue it counts against. */
   user: z.string().max(400).optional(),
+  /** The id of its job, for the site's prolog and epilog. */
+  job: z.int().optional(),
 });
 export type TaskIdentity = z.infer<typeof TaskIdentity>;
 

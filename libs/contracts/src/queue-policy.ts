@@ -104,6 +104,8 @@ export const QueueNode = z.object({
   cpuGroup: z.string().optional(),
   /** By the key of the device. */
   gpuTypes: z.record(z.string(), z.string()).optional(),
+  /** Present while the node is cordoned with a reason. `at` is in ms since 1970. */
+  cordon: z.object({ reason: z.string(), by: z.string(), at: z.number() }).optional(),
 });
 export type QueueNode = z.infer<typeof QueueNode>;
 

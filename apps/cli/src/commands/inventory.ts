@@ -16,6 +16,11 @@ const CLASSES = {
   network: { name: 'networkMbps', parse: (text: string) => parseNetworkMbps(text, { allowsZero: true }) },
 } as const;
 const CHECK_POLL_MS = 500;
+const SPARED = {
+  common: 'other nodes fail in the same way',
+  limit: 'health checks may cordon no further node',
+  off: 'failure handling is off',
+};
 
 /** What nodes offer, by which rules, and where they stand. */
 export function registerInventory(program: Command, shell: Shell): void {
@@ -66,8 +71,17 @@ export function registerInventory(program: Command, shell: Shell): void {
       shell.result(after, renderRules);
     });
 
+  node
+    .command('cordon')
+    .description('stop placing new work on a node; existing work stays')
+    .argument('<node>')
+    .option('--reason <text>', 'shown to its users, also by `sinfo -R`')
+    .action(async (name: string, { reason }: { reason?: string }) => {
+      const after = await shell.api.post('/nodes/{node}/cordon', { node: name, body: { reason } });
+      shell.result(after, () => `${name} is cordoned\n`);
+    });
+
   for (const [verb, description, done] of [
-    ['cordon', 'stop placing new work on a node; existing work stays', 'is cordoned'],
     ['uncordon', 'allow new work on a node again', 'accepts new programs and DRVMs'],
     ['accept', 'allow DRVMs on a node that failed its burn-in check', 'accepts new programs and DRVMs'],
   ] as const) {
@@ -83,7 +97,7 @@ export function registerInventory(program: Command, shell: Shell): void {
 
   node
     .command('check')
-    .description('rerun the burn-in check of a node and show the result')
+    .description('run the burn-in check and the health check of a node, and show the results')
     .argument('<node>')
     .option('--no-wait', 'do not wait for the result')
     .option('--last', 'show the last result without rerunning the check')
@@ -198,9 +212,10 @@ function renderRules(view: NodeRulesView): string {
     ['Rack', view.rack],
     ['Burn-in', view.probation],
     ['Checked', view.check?.at],
+    ['Health checked', view.health?.at],
   ]);
-  if (view.check === null) return facts;
-  return `${facts}\n${renderColumns(view.check.items, {
+  if (view.check === null) return facts + renderHealth(view);
+  const burnIn = renderColumns(view.check.items, {
     PART: 'name',
     PASSED: ({ passed }) => (passed ? 'yes' : 'NO'),
     FIGURES: ({ figures }) =>
@@ -208,7 +223,21 @@ function renderRules(view: NodeRulesView): string {
         .map(([key, value]) => `${key}=${value}`)
         .join(' ') || '-',
     DETAIL: 'detail',
-  })}`;
+  });
+  return `${facts}\n${burnIn}${renderHealth(view)}`;
+}
+
+function renderHealth({ health }: NodeRulesView): string {
+  if (!health?.items.length) return '';
+  const parts = renderColumns(health.items, {
+    HEALTH: 'name',
+    PASSED: ({ passed }) => (passed ? 'yes' : 'NO'),
+    DETAIL: ({ detail }) => detail || '-',
+  });
+  const spared = health.sparedBecause
+    ? `\nThe node stays in service, because ${SPARED[health.sparedBecause]}.\n`
+    : '';
+  return `\n${parts}${spared}`;
 }
 
 function renderTopology({ sites }: TopologyView): string {

@@ -1,4 +1,4 @@
-import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
+import type { NeighboursView, NodeDetailView, NodeView, OperationView, SightView } from '@drvs/contracts';
 import {
   DrvsError,
   describeKind,
@@ -47,6 +47,9 @@ export function registerNode(program: Command, shell: Shell): void {
         EXCLUSIVE: 'exclusiveTo',
         VERSION: versionsOf,
         SEEN: ({ lastSeenAt }) => formatAgo(lastSeenAt, Date.now()),
+        ...(nodes.some(({ cordon }) => cordon) && {
+          REASON: ({ cordon }: NodeView) => cordon?.reason ?? '-',
+        }),
       });
     });
 
@@ -229,6 +232,10 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
     ['Name', node.name],
     ['Id', node.id],
     ['State', node.state],
+    [
+      'Reason',
+      node.cordon && `${node.cordon.reason} (${node.cordon.by}, ${formatAgo(node.cordon.at, Date.now())})`,
+    ],
     ['Seen', formatAgo(node.lastSeenAt, Date.now())],
     ['Agent', versionsOf(node)],
     [

@@ -282,6 +282,9 @@ function agentPart(
       DRVS_LOG_LEVEL: settings.env.LOG_LEVEL,
       DRVS_CDI: settings.env.DRVS_CDI,
       DRVS_DEVICES: settings.env.DRVS_DEVICES,
+      DRVS_HEALTH_COMMAND: settings.env.DRVS_HEALTH_COMMAND,
+      DRVS_PROLOG: settings.env.DRVS_PROLOG,
+      DRVS_EPILOG: settings.env.DRVS_EPILOG,
     });
   return {
     name: node.name,

@@ -1,8 +1,8 @@
 import { graphql } from './document';
 
 export const CordonNodeMutation = graphql(`
-  mutation CordonNode($node: String!) {
-    cordonNode(node: $node) {
+  mutation CordonNode($node: String!, $reason: String) {
+    cordonNode(node: $node, reason: $reason) {
       nodeId
     }
   }

@@ -39,6 +39,34 @@ export const NodeRulesQuery = graphql(`
   }
 `);
 
+export const NodeHealthQuery = graphql(`
+  query NodeHealth($node: String!) {
+    node(name: $node) {
+      id
+      cordon {
+        reason
+        reasonText
+        by
+        at
+        isAutomatic
+      }
+    }
+    nodeRules(node: $node) {
+      nodeId
+      health {
+        at
+        sparedBecause
+        items {
+          name
+          passed
+          detail
+          detailText
+        }
+      }
+    }
+  }
+`);
+
 export const DrainNodeMutation = graphql(`
   mutation DrainNode($name: String!) {
     drainNode(name: $name) {

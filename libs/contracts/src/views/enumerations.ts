@@ -87,6 +87,7 @@ export const ALERT_METRICS = [
   'database.restored',
   'checkpoint.failed',
   'drvm.disk',
+  'node.unhealthy',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 

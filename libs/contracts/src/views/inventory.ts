@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { NodeCheckItem } from '../node-check.js';
+import { HealthView } from '../node-health.js';
 import { RESOURCE_CLASSES } from '../resources.js';
 import { Timestamp } from './common.js';
 import { PROBATIONS } from './enumerations.js';
@@ -40,6 +41,7 @@ export const NodeRulesView = z.object({
     .object({ at: Timestamp, items: z.array(NodeCheckItem) })
     .nullable()
     .describe('The last burn-in check; null if there was none'),
+  health: HealthView.optional().describe('The last health check. A department does not see it'),
   generation: z.int(),
 });
 export type NodeRulesView = z.infer<typeof NodeRulesView>;

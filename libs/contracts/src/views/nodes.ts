@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { CordonView } from '../node-health.js';
 import { NodeKind } from '../node-kinds.js';
 import { Device, NetworkInterface, NodeInventory } from '../resources.js';
 import { AllocationView } from './allocations.js';
@@ -15,6 +16,7 @@ export const NodeView = z.object({
   used: Amounts.describe('Measured use'),
   exclusiveTo: z.string().nullable(),
   probation: z.enum(PROBATIONS).describe('The node gets new slices only when this is passed or accepted'),
+  cordon: CordonView.optional().describe('Present while the node is cordoned with a reason'),
   taints: z.array(z.string()),
   rack: z.string().nullable(),
   site: z.string().nullable(),

@@ -1,5 +1,6 @@
 import type { Hierarchies } from './cgroups/hierarchies.js';
 import type { GpuFindings } from './gpu.js';
+import type { JobHooks } from './health/job-hooks.js';
 import type { ImageStore } from './images/image-store.js';
 import type { HostLog } from './log.js';
 import type { NodeKey } from './network/node-key.js';
@@ -14,6 +15,7 @@ export interface NodeResources {
   readonly privileges: Privileges;
   readonly pool: Pool;
   readonly networkKey?: NodeKey;
+  readonly jobHooks?: JobHooks;
   readonly images: ImageStore;
   /** Guests must not reach it as a host of the Internet. */
   readonly apiHost: string;

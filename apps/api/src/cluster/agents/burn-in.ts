@@ -8,6 +8,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { nodeRepository } from '../nodes/node.repository.js';
 import type { AgentCalls, AgentLink } from './agent-link.js';
 import { AgentLinks } from './agent-links.js';
+import { HealthRequests } from './health-requests.js';
 
 const CHECK_WITHIN_MS = 120_000;
 /** How often requested checks are polled for; one that has just joined is checked at once. */
@@ -29,6 +30,7 @@ export class BurnIn extends RecurringService {
   constructor(
     private readonly database: Database,
     private readonly links: AgentLinks,
+    private readonly health: HealthRequests,
   ) {
     super();
   }
@@ -69,6 +71,8 @@ export class BurnIn extends RecurringService {
       const text = msg`the check could not run: ${DrvsError.from(error).texts.message}`;
       items = [{ name: 'cpu', passed: false, ...textFields('detail', text), figures: {} }];
     }
+    // Whoever waits for the end of the probation finds both results.
+    await this.health.onCheck?.({ id: nodeId, name: link.nodeName });
     await this.#record(link, items);
   }
 

@@ -7,4 +7,5 @@ import { sliceRepository } from '../slices/slice.repository.js';
  */
 export async function announceNode(tx: Transaction, nodeId: string): Promise<void> {
   await sliceRepository.renewSpecsOfDrvmsOn(tx, nodeId);
+  await sliceRepository.renewSpecsOfDrvmsDrainedFrom(tx, nodeId);
 }

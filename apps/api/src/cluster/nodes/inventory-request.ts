@@ -1,4 +1,4 @@
-import { RESOURCE_CLASSES } from '@drvs/contracts';
+import { CordonReason, RESOURCE_CLASSES } from '@drvs/contracts';
 import { z } from 'zod';
 
 const MAX_AMOUNT = 1_000_000_000;
@@ -58,3 +58,6 @@ export const DeviceQuery = z.object({
 });
 /** How many of it are held back: as many as there are, which is one, takes it out of service. */
 export const DeviceChange = z.strictObject({ reserved: z.int().min(0).max(1) });
+
+export const CordonRequest = z.strictObject({ reason: CordonReason.optional() });
+export type CordonRequest = z.infer<typeof CordonRequest>;

@@ -7,7 +7,7 @@ import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { InventoryService } from './inventory.service.js';
-import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
+import { CordonRequest, InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
 
 @RestController('api/v1/nodes', 'nodes')
 export class InventoryController {
@@ -40,7 +40,7 @@ export class InventoryController {
 
   @Get(':node/rules')
   @Endpoint({
-    summary: "Show a node's traits, taints, rack, site and burn-in check",
+    summary: "Show a node's traits, taints, rack, site, burn-in check and health check",
     response: NodeRulesView,
   })
   rules(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeRulesView> {
@@ -85,8 +85,12 @@ export class InventoryController {
     problems: ['StateConflict'],
     idempotent: true,
   })
-  cordon(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeRulesView> {
-    return this.inventory.cordon(actor, reference);
+  cordon(
+    @CurrentActor() actor: Actor,
+    @Param('node') reference: string,
+    @ParsedBody(CordonRequest) { reason }: CordonRequest,
+  ): Promise<NodeRulesView> {
+    return this.inventory.cordon(actor, reference, reason);
   }
 
   @Post(':node/uncordon')
@@ -117,7 +121,8 @@ export class InventoryController {
 
   @Post(':node/check')
   @Endpoint({
-    summary: "Repeat a node's burn-in check; it gets no new slices until it passes",
+    summary: "Run a node's burn-in check and health check now; it gets no new slices meanwhile",
+    description: 'The rules of the node have both results once its probation is no longer pending.',
     response: NodeRulesView,
     status: 202,
     idempotent: true,

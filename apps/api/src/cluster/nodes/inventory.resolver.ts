@@ -6,7 +6,7 @@ import { GenerationArg, ParsedArgs, withoutNulls } from '../../platform/graphql/
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { InventoryService } from './inventory.service.js';
-import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
+import { CordonRequest, InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
 
 const NodeInventory = objectType('NodeInventory', NodeInventoryView.extend({ generation: z.number() }), {
   classes: 'Inventory',
@@ -24,7 +24,7 @@ const NodeRules = objectType(
     checkedAt: z.string().nullable().describe('The time of the last burn-in check'),
     checks: z.array(NodeCheckItem.extend({ figures: jsonText('The measurements by name') })),
   }),
-  { checks: 'NodeCheckItem' },
+  { checks: 'NodeCheckItem', health: 'NodeHealth', items: 'NodeHealthItem' },
 );
 type NodeRules = InstanceType<typeof NodeRules>;
 
@@ -94,8 +94,12 @@ export class InventoryResolver {
   }
 
   @Mutation(() => NodeRules)
-  async cordonNode(@Changer() actor: Actor, @Args('node') node: string): Promise<NodeRules> {
-    return rulesObject(await this.inventory.cordon(actor, node));
+  async cordonNode(
+    @Changer() actor: Actor,
+    @Args('node') node: string,
+    @ParsedArgs(CordonRequest) { reason }: CordonRequest,
+  ): Promise<NodeRules> {
+    return rulesObject(await this.inventory.cordon(actor, node, reason));
   }
 
   @Mutation(() => NodeRules)

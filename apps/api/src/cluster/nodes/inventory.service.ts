@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  HealthView,
   type InventoryView,
   msg,
   type NodeCheckItem,
@@ -12,7 +13,7 @@ import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Inventory } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
-import { requirePermission } from '../../platform/access/permissions.js';
+import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -91,7 +92,7 @@ export class InventoryService {
 
   async rules(actor: Actor, reference: string): Promise<NodeRulesView> {
     requirePermission(actor, 'node:read');
-    return this.database.as(actor, async (tx) => rulesViewOf(await findNode(tx, reference)));
+    return this.database.as(actor, async (tx) => rulesViewOf(await findNode(tx, reference), actor));
   }
 
   /** Of `rack=` and `site=` a node has one each: another one takes its place. */
@@ -163,7 +164,7 @@ export class InventoryService {
     });
   }
 
-  /** Asks for the burn-in check to be made again; until it has passed the node gets nothing new. */
+  /** Asks for the burn-in check and the health check; until the burn-in has passed the node gets nothing new. */
   recheck(actor: Actor, reference: string, generation: number | null): Promise<NodeRulesView> {
     return this.#change(actor, reference, generation, 'node.check', (node) => ({
       data: { probation: 'pending' },
@@ -173,8 +174,8 @@ export class InventoryService {
   }
 
   /** What is on it stays, and nothing new comes. */
-  async cordon(actor: Actor, reference: string): Promise<NodeRulesView> {
-    return this.#setCordon(actor, reference, 'node.cordon', cordon);
+  async cordon(actor: Actor, reference: string, reason?: string): Promise<NodeRulesView> {
+    return this.#setCordon(actor, reference, 'node.cordon', cordon, reason);
   }
 
   async uncordon(actor: Actor, reference: string): Promise<NodeRulesView> {
@@ -185,7 +186,8 @@ export class InventoryService {
     actor: Actor,
     reference: string,
     action: string,
-    move: (tx: Transaction, nodeId: string, by: string) => Promise<boolean>,
+    move: (tx: Transaction, nodeId: string, by: string, reason?: string) => Promise<boolean>,
+    reason?: string,
   ): Promise<NodeRulesView> {
     requirePermission(actor, 'node:write');
     const { id, name, wantedState } = await this.database.as(actor, (tx) => findNode(tx, reference));
@@ -195,9 +197,9 @@ export class InventoryService {
       });
     }
     return this.database.system(async (tx) => {
-      if (await move(tx, id, actorLabel(actor)))
-        await this.audit.append(tx, actor, action, `node/${name}`, null, {});
-      return rulesViewOf(await findNode(tx, id));
+      if ((await move(tx, id, actorLabel(actor), reason)) || reason)
+        await this.audit.append(tx, actor, action, `node/${name}`, null, reason ? { reason } : {});
+      return rulesViewOf(await findNode(tx, id), actor);
     });
   }
 
@@ -260,7 +262,7 @@ export class InventoryService {
       // Placements that counted on the node as it was have ended when this goes on: they hold its inventory.
       await lockInventories(tx, [id]);
       await this.#changeIn(tx, actor, id, generation, action, change);
-      return rulesViewOf(await findNode(tx, id));
+      return rulesViewOf(await findNode(tx, id), actor);
     });
   }
 
@@ -380,7 +382,7 @@ function inventoryViewOf(node: NodeRow): NodeInventoryView {
   };
 }
 
-function rulesViewOf(node: NodeRow): NodeRulesView {
+function rulesViewOf(node: NodeRow, actor: Actor): NodeRulesView {
   return {
     node: node.name,
     nodeId: node.id,
@@ -393,6 +395,7 @@ function rulesViewOf(node: NodeRow): NodeRulesView {
       node.checkedAt === null
         ? null
         : { at: node.checkedAt.toISOString(), items: (node.checkResult ?? []) as unknown as NodeCheckItem[] },
+    health: seesWholeCluster(actor) ? HealthView.safeParse(node.health).data : undefined,
     generation: node.generation,
   };
 }

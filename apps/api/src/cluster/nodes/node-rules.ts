@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { Device, NodeInventory, Probation } from '@drvs/contracts';
+import type { CordonView, Device, NodeInventory, Probation } from '@drvs/contracts';
 import type { Node } from '../../gen/client.js';
 
 /** What the agent found and what was set by hand, each once. */
@@ -25,6 +25,14 @@ export function placeOf({ traits, labels }: Pick<Node, 'traits' | 'labels'>): {
 /** The column holds nothing else: the database sees to it. */
 export function probationOf({ probation }: Pick<Node, 'probation'>): Probation {
   return probation as Probation;
+}
+
+/** Undefined unless the node is cordoned with a reason. */
+export function cordonOf({
+  wantedState,
+  cordon,
+}: Pick<Node, 'wantedState' | 'cordon'>): CordonView | undefined {
+  return wantedState === 'active' ? undefined : ((cordon as CordonView | null) ?? undefined);
 }
 
 /** Whether a node's burn-in lets it have something new. */

@@ -14,7 +14,7 @@ import type { Inventory, Node, Slice } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { seesWholeCluster } from '../../platform/access/permissions.js';
 import { chargedOf, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
-import { placeOf, probationOf, traitsOf } from './node-rules.js';
+import { cordonOf, placeOf, probationOf, traitsOf } from './node-rules.js';
 
 export const WITH_LEDGER = {
   inventories: true,
@@ -36,6 +36,7 @@ export const NODE_FIELDS = [
   'traits',
   'taints',
   'probation',
+  'cordon',
   'lastSeenAt',
   'heardAt',
   'generation',
@@ -141,6 +142,7 @@ export function nodeViewOf(node: NodeSummary, actor: Actor, now = Date.now()): N
     state: nodeState(node, node.occupied, now),
     exclusiveTo: node.exclusiveTo,
     probation: probationOf(node),
+    cordon: cordonOf(node),
     taints: seesWholeCluster(actor) ? node.taints : [],
     ...(seesWholeCluster(actor) ? placeOf(node) : { rack: null, site: null }),
     lastSeenAt: (node.heardAt ?? node.lastSeenAt)?.toISOString() ?? null,

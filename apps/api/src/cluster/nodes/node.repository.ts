@@ -73,6 +73,10 @@ export const nodeRepository = {
     return tx.node.updateMany({ where: { id }, data: { checkResult, checkedAt: new Date() } });
   },
 
+  async setHealth(tx: Writer, id: string, health: Prisma.InputJsonObject): Promise<void> {
+    await tx.node.updateMany({ where: { id }, data: { health } });
+  },
+
   async markSeen(tx: Writer, id: string): Promise<void> {
     await tx.node.updateMany({ where: { id }, data: { lastSeenAt: new Date(), heardAt: null } });
   },

@@ -48,6 +48,7 @@ export const Node = objectType(
     .describe('A node; a tenant sees only its own share of it'),
   {
     labels: 'Label',
+    cordon: 'NodeCordon',
     interfaces: 'NetworkInterface',
     devices: 'Device',
     kinds: 'NodeKind',

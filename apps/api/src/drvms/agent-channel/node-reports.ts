@@ -10,6 +10,7 @@ import {
   type SentText,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { HealthRequests } from '../../cluster/agents/health-requests.js';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
 import { hasSameLastingFacts } from '../../cluster/nodes/lasting-facts.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
@@ -61,6 +62,7 @@ export class NodeReports {
     private readonly runs: RunRecorder,
     private readonly audit: AuditService,
     private readonly history: HistoryResponder,
+    private readonly health: HealthRequests,
   ) {}
 
   async seen(nodeId: string): Promise<void> {
@@ -204,6 +206,8 @@ export class NodeReports {
     if (!slice || (event.isResent && (await this.#isRecorded(event)))) return;
     if (event.kind === 'memory.wanted') return this.memoryRequests.listener?.(memoryRequestOf(nodeId, event));
     if (event.kind === 'job.history-wanted') return this.history.serve(nodeId, event);
+    if (event.kind === 'node.check-wanted') return this.health.onCheckWanted?.(event);
+    if (event.kind === 'node.cordon-wanted') return this.health.onCordonWanted?.(event);
     if (event.kind === 'job.mail')
       return this.database.system((tx) => queueJobMail(tx, slice.drvm.tenantId, event));
     if (event.kind === 'account.overridden') {

@@ -66,6 +66,7 @@ export const WITH_SPEC = {
           id: true,
           agentVersion: true,
           wantedState: true,
+          cordon: true,
           lastSeenAt: true,
           maintenanceAt: true,
           wireGuardKey: true,
@@ -84,6 +85,8 @@ export const WITH_SPEC = {
       node: {
         select: {
           ...WITH_FEATURES,
+          wantedState: true,
+          cordon: true,
           devices: { where: { type: 'gpu' }, select: { key: true, traits: true } },
         },
       },

@@ -48,6 +48,7 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     forSeconds: 0,
     severity: 'warning',
   },
+  anyFault('node-unhealthy', 'node.unhealthy', 'critical'),
   anyFault('quarantined-data', 'node.quarantine', 'critical'),
   anyFault('database-restored', 'database.restored', 'critical'),
   {

@@ -22,6 +22,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'node.memory': 'per cent of its memory in use',
   'node.disk': 'per cent of its disk in use',
   'node.quarantine': 'quarantined copies of DRVMs on the node',
+  'node.unhealthy': '1 while a node fails its health check or is cordoned by it, else 0',
   'tenant.quota': 'per cent of the quota that is allocated, in the resource class where that is highest',
   'drvm.cpu': 'per cent of its guaranteed vCPUs in use',
   'drvm.memory': 'per cent of its guaranteed memory in use',
@@ -47,6 +48,10 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
   'node.disk': ofNode('diskGiB'),
   'node.quarantine': `SELECT 'node/' || n.name AS subject, NULL::text AS tenant_id, count(*)::float8 AS value
     FROM quarantined_copy q JOIN node n ON n.id = q.node_id GROUP BY n.name`,
+  'node.unhealthy': `SELECT 'node/' || name AS subject, NULL::text AS tenant_id,
+    (CASE WHEN health @> '{"items": [{"passed": false}]}' OR (wanted_state = 'drained' AND cordon @> '{"isAutomatic": true}')
+      THEN 1 ELSE 0 END)::float8 AS value
+    FROM node WHERE wanted_state <> 'off'`,
   'tenant.quota': `SELECT 'tenant/' || t.name AS subject, t.id::text AS tenant_id, greatest(
       100.0 * coalesce(sum(s.charged_cpu_milli), 0) / nullif(t.quota_cpu_milli, 0),
       100.0 * coalesce(sum(s.charged_memory_mib), 0) / nullif(t.quota_memory_mib, 0),

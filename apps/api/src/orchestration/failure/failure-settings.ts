@@ -10,7 +10,7 @@ const KEY = 'failure';
 
 export const FailureSettingsInput = z.strictObject({
   /**
-   * `off`: silent nodes are only shown as down. `manual`: they are confirmed by others, and an operator fences and
+   * `off`: silent nodes are only shown as down, and no health check cordons a node. `manual`: they are confirmed by others, and an operator fences and
    * evacuates. `automatic`: both are done as soon as they are proven.
    */
   mode: z.enum(['off', 'manual', 'automatic']),

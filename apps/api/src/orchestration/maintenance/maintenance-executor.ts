@@ -174,7 +174,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     await this.#requireNoneFailed(context, position);
     const rows = await this.database.unrestricted.node.findMany({
       where: { id: { in: nodes.map(({ id }) => id) } },
-      select: { id: true, wantedState: true },
+      select: { id: true, wantedState: true, cordon: true },
       orderBy: { id: 'asc' },
     });
     const gone = nodes.find(({ id }) => !rows.some((row) => row.id === id));
@@ -183,7 +183,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     return {
       output: { closed },
       settle: async (tx) => {
-        for (const id of closed) await cordon(tx, id, context.requestedBy);
+        for (const { id, wantedState, cordon: reason } of rows)
+          if (wantedState === 'active' || reason) await cordon(tx, id, context.requestedBy);
       },
     };
   }

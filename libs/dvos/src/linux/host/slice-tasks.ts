@@ -22,6 +22,7 @@ import { ContainerImages } from './containers/container-images.js';
 import { mountTaskRoot } from './containers/container-root.js';
 import { TaskContainers } from './containers/task-containers.js';
 import { CpuBoost } from './cpu-boost.js';
+import { hookVariablesOf } from './hook-variables.js';
 import { identityHook } from './identity-library.js';
 import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
@@ -181,6 +182,8 @@ export class SliceTasks {
     const outsideGpus = areGpusOnlyInJobs(slice.spec) ? [] : 'all';
     const gpus = isNew ? (identity.reservation?.gpus ?? outsideGpus) : [];
     const common = image === undefined ? await slice.ensure(folders, gpus, { site }) : undefined;
+    const job = earlier ? undefined : hookVariablesOf(slice.spec, identity);
+    if (job) await slice.node.jobHooks?.beforeJob(job);
     this.#requireRoom(identity);
     const parentGroups = parentGroupsOf(identity);
     const task = this.#add(identity, parentGroups, replacedMiB);
@@ -253,6 +256,7 @@ export class SliceTasks {
     await this.#removeGroups();
     await this.scratch.removeAll();
     await this.images.removeUnpacked();
+    for (const task of this.all) this.#runEpilog(task);
     this.#tasks.clear();
     this.#people.forgetAll();
   }
@@ -353,9 +357,15 @@ export class SliceTasks {
     const usage = task?.usage() ?? null;
     if (task) await this.#destroy(task);
     if (task?.identity.reservation?.scratchMiB) await this.scratch.remove(pid);
+    if (task) this.#runEpilog(task);
     this.limits.shareSoon();
     await removeUntrusted(join(this.slice.folder.link, String(pid)));
     return usage;
+  }
+
+  #runEpilog({ identity }: Task): void {
+    const job = hookVariablesOf(this.slice.spec, identity);
+    if (job) this.slice.node.jobHooks?.afterJob(job);
   }
 
   /** Does what `runc delete` would, also for a container that runc had only begun. */

@@ -219,8 +219,8 @@ export class Task {
   }
 
   get identity(): TaskIdentity {
-    const { pid, slot, reservation, account, user, container } = this.record;
-    return { pid, slot, reservation, account, user, container };
+    const { pid, slot, reservation, account, user, container, job } = this.record;
+    return { pid, slot, reservation, account, user, container, job };
   }
 
   /** Blocks the task's output while it is throttled, or the disk is full, or the pool, the attached client or a console's viewers are behind. */

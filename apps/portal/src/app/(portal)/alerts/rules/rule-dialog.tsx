@@ -30,6 +30,7 @@ const OF_NODES = [
   'node.memory',
   'node.disk',
   'node.quarantine',
+  'node.unhealthy',
   'power.failed',
   'database.restored',
 ];

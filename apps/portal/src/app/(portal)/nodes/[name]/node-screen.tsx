@@ -24,6 +24,7 @@ import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { seesPower, useViewer } from '@/session/session';
 import { FailurePanel } from './failure-panel';
+import { HealthPanel } from './health-panel';
 import { NodeActions } from './node-actions';
 
 const REFRESH_MS = 3_000;
@@ -97,6 +98,7 @@ export function NodeScreen({ name }: { name: string }) {
         </Group>
       </Group>
       {maySeePower && <FailurePanel node={name} mayAct={viewer.role === 'supra-admin'} />}
+      <HealthPanel node={name} />
       <MetricMeters capacity={node.capacity} allocated={node.allocated} used={node.used} />
       <Section title={t('slices')}>
         {node.slices.length === 0 ? (

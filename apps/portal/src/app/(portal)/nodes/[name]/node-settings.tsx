@@ -168,7 +168,7 @@ function CommandDialog({
   const [, remove] = useMutation(RemoveLostNodeMutation);
   const translate = useErrorText();
   const acts = {
-    cordon: () => cordon({ node }),
+    cordon: ({ text }: FormValues) => cordon({ node, reason: text('reason').trim() || null }),
     uncordon: () => uncordon({ node }),
     testPower: async () => {
       const { data, error } = await test({ node });
@@ -199,6 +199,14 @@ function CommandDialog({
       act={acts[setting]}
       onClose={onClose}
     >
+      {setting === 'cordon' && (
+        <TextInput
+          name="reason"
+          label={t('cordon.reason')}
+          description={t('cordon.reasonHint')}
+          data-autofocus
+        />
+      )}
       {setting === 'lost' && (
         <TextInput name="confirm" label={tActions('typeName', { name: node })} required data-autofocus />
       )}
