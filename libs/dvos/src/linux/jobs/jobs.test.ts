@@ -194,6 +194,47 @@ test('a job waits until an earlier one frees the CPUs', async () => {
   await reaches(second, 'RUNNING');
 });
 
+test("a node that fails every job consumes three of an array's elements, is checked, and stays open to others", async () => {
+  await primary.handOver(5_000);
+  nodes = ['n1', 'n2'];
+  await openPrimary();
+  await until(() => primary.system.parts.nodes.lastCounted().length === 2);
+  const { submission } = await submit(
+    1,
+    { array: { count: 12, min: 1, max: 12, step: 1 } },
+    { indexes: [12, 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1] },
+  );
+  const members = () => primary.jobs.table.membersOf(submission);
+  const running = () => members().filter((job) => job.state === 'RUNNING' && !primary.jobs.isBusy(job));
+  const on = (node) => running().filter((job) => headOf(job).record.node === node);
+  await until(() => running().length === 4);
+  const [first] = on('n2');
+  exit(first, 1);
+  await reaches(first, 'FAILED');
+  await until(() => running().length === 4);
+  const next = on('n2');
+  for (const job of next) exit(job, 1);
+  for (const job of next) await reaches(job, 'FAILED');
+  const other = await submit(2, { user: 'beto' });
+  await reaches(other, 'RUNNING');
+  expect(headOf(other).record.node).toBe('n2');
+  expect(members().filter(({ state }) => state === 'FAILED')).toHaveLength(3);
+  expect(events.filter(({ kind }) => kind === 'node.check-wanted')).toMatchObject([{ node: 'n2' }]);
+  exit(other, 0);
+  await reaches(other, 'COMPLETED');
+  primary.scheduling.run();
+  expect(members().filter(({ state }) => state === 'RUNNING')).toHaveLength(2);
+});
+
+test('a manager cannot cordon a node with scontrol', async () => {
+  const args = ['update', 'NodeName=n1', 'State=DRAIN', 'Reason=mine'];
+  const invocation = { args, env: {}, user: 'ana', personId: 'a', manages: true };
+  await expect(scontrol(primary.system.parts as never, invocation as never)).rejects.toMatchObject({
+    code: 'NotAllowed',
+  });
+  expect(events).toEqual([]);
+});
+
 test('a job that no node can hold is refused', async () => {
   await expect(submit(3)).rejects.toMatchObject({ code: 'InsufficientResources' });
 });

@@ -32,6 +32,7 @@ import {
 } from './scheduling/partitions.js';
 import { requireQueuedWithin } from './scheduling/queue-limits.js';
 import { requireRoom } from './scheduling/queue-room.js';
+import { QuickFailures } from './scheduling/quick-failures.js';
 import { ScratchSpace } from './scheduling/scratch-space.js';
 
 const PASS_EVERY_MS = 1_000;
@@ -56,6 +57,7 @@ export class Jobs {
   readonly scratch: ScratchSpace;
   readonly shares: Shares;
   readonly mailRate = new MailRate();
+  readonly quickFailures = new QuickFailures();
   /** As of the last pass: a job waits only for the room that running jobs hold. */
   isContended = false;
   /** As of the last pass: the unused room of the reservations that are active or about to be. No move may take it. */

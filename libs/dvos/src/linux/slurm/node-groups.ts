@@ -16,6 +16,7 @@ interface Node {
   features: string[];
   gres: string;
   usedGres: string;
+  cordon?: { reason: string };
 }
 
 type Member = Node & { partition: Partition };
@@ -23,11 +24,15 @@ type Member = Node & { partition: Partition };
 /** Of the stand-in for the nodes of a partition that has none. */
 export const NO_NODE_NAME = '';
 
-export const REASONS: Partial<Record<string, string>> = {
+const REASONS: Partial<Record<string, string>> = {
   draining: 'Maintenance',
   drained: 'Maintenance',
   down: 'Not responding',
 };
+
+/** Undefined for a node in service. */
+export const reasonOf = ({ state, cordon }: Pick<Node, 'state' | 'cordon'>): string | undefined =>
+  cordon?.reason ?? REASONS[state];
 
 /** A line without a column of partitions may have a node several times. */
 export const distinct = (members: Node[]): Node[] =>
@@ -53,8 +58,28 @@ const STATE_FLAGS: Partial<Record<string, string[]>> = {
 
 /** @param shown the nodes that pass the filters. @param all the nodes of the shown partitions */
 export function nodeGroupsJson(shown: Member[], all: Member[], isByNode: boolean): object[] {
-  const keyOf = ({ partition, name, state, cpus, memoryMiB, features, gres, usedGres }: Member): string =>
-    JSON.stringify([partition.name, isByNode && name, state, cpus, memoryMiB, features, gres, usedGres]);
+  const keyOf = ({
+    partition,
+    name,
+    state,
+    cpus,
+    memoryMiB,
+    features,
+    gres,
+    usedGres,
+    cordon,
+  }: Member): string =>
+    JSON.stringify([
+      partition.name,
+      isByNode && name,
+      state,
+      cpus,
+      memoryMiB,
+      features,
+      gres,
+      usedGres,
+      cordon?.reason,
+    ]);
   const partitions = new Map(
     Map.groupBy(all, ({ partition }) => partition)
       .entries()
@@ -86,7 +111,7 @@ function groupJson(group: Member[]): object {
     },
     features: { total: features.join(','), active: features.join(',') },
     gres: { total: gres.replace('(null)', ''), used: usedGres.replace('(null)', '') },
-    reason: { description: REASONS[state] ?? '' },
+    reason: { description: reasonOf(group[0]!) ?? '' },
   };
 }
 

@@ -1,7 +1,7 @@
 import { type Partition, TASK_UID } from '@drvs/contracts';
 import { isInPartition } from '@drvs/policy';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/commands/ranges.js';
-import { formatDuration } from '../jobs/commands/times.js';
+import { formatDuration, formatInstant } from '../jobs/commands/times.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
 import {
   elapsedMsOf,
@@ -201,6 +201,9 @@ const nodeOf = (node: NodeInfo, partitions: readonly Partition[]): Entry => [
     Partitions:
       partitions.flatMap((each) => (isInPartition(each, node) ? each.name : [])).join(',') || undefined,
   },
+  ...(node.cordon
+    ? [{ Reason: `${node.cordon.reason} [${node.cordon.by}@${formatInstant(node.cordon.at)}]` }]
+    : []),
 ];
 
 function partitionOf(deps: SlurmDeps, partition: Partition): Entry {

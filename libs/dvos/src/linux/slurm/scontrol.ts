@@ -8,11 +8,12 @@ import { type Actions, createFile } from '../jobs/running/actions.js';
 import { type GuestInvocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import { selectJobs } from './job-selection.js';
 import { OptionReader, SLURM_VERSION } from './options.js';
+import { updateNodes } from './scontrol-node.js';
 import { show } from './scontrol-show.js';
 import { updateJobs } from './scontrol-update.js';
 
 const READER = new OptionReader(
-  'scontrol [OPTION...] show job|node|partition|reservation|config|licenses|hostnames|hostlist, hold|uhold|release|requeue|requeuehold|top JOB, update JobId=JOB NAME=VALUE..., write batch_script JOB [FILE]',
+  'scontrol [OPTION...] show job|node|partition|reservation|config|licenses|hostnames|hostlist, hold|uhold|release|requeue|requeuehold|top JOB, update JobId=JOB NAME=VALUE..., update NodeName=NODES State=DRAIN|RESUME [Reason=TEXT], write batch_script JOB [FILE]',
   'oneliner|o details|d all|a quiet|Q clusters|cluster|M= help|h',
   { refused: 'json yaml' },
 );
@@ -43,6 +44,11 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
       `${command || 'a session without a command'} is not supported by DRVS; see scontrol --help`,
     );
   const [names, settings] = [words.filter((word) => !isSetting(word)), words.filter(isSetting)];
+  const values = new Map(variablePairs(settings).map(([name, value]) => [name.toLowerCase(), value]));
+  if (!action && (values.has('nodename') || values.has('node'))) {
+    await updateNodes(deps, invocation, values);
+    return SUCCESS;
+  }
   if (settings.some((setting) => /^mintmpdisknode=/i.test(setting))) await deps.jobs.scratch.refresh();
   const selected = selectJobs(
     deps,
@@ -54,13 +60,7 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
     throw new JobError(`Invalid job id specified for job ${names.join(',')}`, { prefix: '' });
   requireOwnJobs(deps, invocation, `job.${action ?? 'update'}`, selected);
   await deps.whileUnderWay(async () => {
-    if (!action)
-      return updateJobs(
-        deps,
-        invocation,
-        selected,
-        new Map(variablePairs(settings).map(([name, value]) => [name.toLowerCase(), value])),
-      );
+    if (!action) return updateJobs(deps, invocation, selected, values);
     const controlling = controlJobs(deps, selected, action, invocation);
     await Promise.all([
       controlling,

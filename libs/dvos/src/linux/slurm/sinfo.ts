@@ -1,9 +1,9 @@
 /** The nodes are the DRVM's slices. Each is listed in every partition that has it. */
 
-import { defaultPartitionOf, type Partition } from '@drvs/contracts';
+import { defaultPartitionOf, type Partition, type QueueNode } from '@drvs/contracts';
 import { isInPartition } from '@drvs/policy';
 import { formatHosts, parseHosts } from '../jobs/commands/ranges.js';
-import { formatShortDuration } from '../jobs/commands/times.js';
+import { formatInstant, formatShortDuration } from '../jobs/commands/times.js';
 import { JobError } from '../jobs/job-error.js';
 import { jobSlices, nodeNamesOf } from '../jobs/scheduling/capacity.js';
 import { countGpuTypes, formatGpus } from '../jobs/scheduling/gpu-types.js';
@@ -13,7 +13,7 @@ import { columnsOf, comparing, constantFields, type Field, linesOf } from './col
 import { readWithVariables } from './input-variables.js';
 import type { SlurmCommand, SlurmDeps } from './invocation.js';
 import { JsonDocument, wantsJson } from './json-output.js';
-import { countsOf, distinct, NO_NODE_NAME, nodeGroupsJson, REASONS } from './node-groups.js';
+import { countsOf, distinct, NO_NODE_NAME, nodeGroupsJson, reasonOf } from './node-groups.js';
 import { OptionReader, parsed, parsePositive, SLURM_VERSION } from './options.js';
 import { reservationTable, reservedNodesOf } from './reservation-listings.js';
 
@@ -48,6 +48,7 @@ export interface NodeInfo {
   features: string[];
   gres: string;
   usedGres: string;
+  cordon?: QueueNode['cordon'];
 }
 
 /** A node in one partition. */
@@ -91,9 +92,11 @@ export const featuresTextOf = ({ features }: NodeInfo): string => features.join(
 export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
   const slices = jobSlices(deps);
   const reserved = reservedNodesOf(deps);
-  const features = new Map(queueNodesOf(deps).map((node) => [node.name, node.features]));
+  const known = new Map(queueNodesOf(deps).map((node) => [node.name, node]));
+  // A node with a reason stays listed after a drain has moved its slice away.
+  const cordoned = known.values().flatMap(({ name, cordon }) => (cordon ? [name] : []));
   const tasks = Map.groupBy(deps.table.alive(), ({ index }): number | undefined => index);
-  return nodeNamesOf(deps)
+  return [...new Set([...nodeNamesOf(deps), ...cordoned])]
     .map((name): NodeInfo => {
       const index = deps.peers.all().find(({ nodeName }) => nodeName === name)?.index;
       const slice = slices.find((each) => each.index === index);
@@ -123,7 +126,10 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
         takenMiB,
         gpus: Object.values(gpuTypes).reduce((sum, count) => sum + count, 0),
         takenGpus: held.flatMap(({ gpus }) => gpus).length,
-        features: features.get(name) ?? [],
+        features: known.get(name)?.features ?? [],
+        cordon: ['idle', 'mixed', 'allocated', 'reserved'].includes(state)
+          ? undefined
+          : known.get(name)?.cordon,
         gres: formatGpus(gpuTypes) || '(null)',
         usedGres: formatGpus({ ...unused, ...used }) || '(null)',
       };
@@ -174,15 +180,18 @@ const PROPERTIES: readonly Field<Member[]>[] = [
   ['e', 'FreeMem', 'FREE_MEM', ([node]) => Math.max(0, node!.memoryMiB - node!.takenMiB)],
   ['G', 'Gres', 'GRES', ([node]) => node!.gres],
   ['', 'AllocMem', 'ALLOCMEM', ([node]) => node!.takenMiB],
-  ['E', 'Reason', 'REASON', ([node]) => REASONS[node!.state] ?? 'none'],
+  ['E', 'Reason', 'REASON', ([node]) => reasonOf(node!) ?? 'none'],
+  ['u', 'User', 'USER', ([node]) => node!.cordon?.by ?? 'Unknown'],
+  ['U', 'UserLong', 'USER', ([node]) => node!.cordon?.by ?? 'Unknown'],
+  ['H', 'TimeStamp', 'TIMESTAMP', ([node]) => (node!.cordon ? formatInstant(node!.cordon.at) : 'Unknown')],
   ['o', 'NodeAddr', 'NODE_ADDR', ([node]) => node!.name],
   ['X', 'Sockets', 'SOCKETS', ([node]) => node!.cpus],
   ['z', 'SocketCoreThread', 'S:C:T', ([node]) => `${node!.cpus}:1:1`],
   ['', 'StateComplete', 'STATECOMPLETE', ([node]) => node!.state],
   ['', 'GresUsed', 'GRES_USED', ([node]) => node!.usedGres],
   ...constantFields<Member[]>(`d|Disk|TMP_DISK|0 g|Groups|GROUPS|all h|OverSubscribe|OVERSUBSCRIBE|NO
-    r|Root|ROOT|no u|User|USER|Unknown U|UserLong|USER|Unknown v|Version|VERSION|${SLURM_VERSION}
-    w|Weight|WEIGHT|1 B|MaxCPUsPerNode|MAX_CPUS_PER_NODE|UNLIMITED H|TimeStamp|TIMESTAMP|Unknown I|PriorityJobFactor|PRIO_JOB_FACTOR|1
+    r|Root|ROOT|no v|Version|VERSION|${SLURM_VERSION}
+    w|Weight|WEIGHT|1 B|MaxCPUsPerNode|MAX_CPUS_PER_NODE|UNLIMITED I|PriorityJobFactor|PRIO_JOB_FACTOR|1
     M|PreemptMode|PREEMPT_MODE|OFF O|CPUsLoad|CPU_LOAD|N/A S|AllocNodes|ALLOCNODES|all V|Cluster|CLUSTER|N/A Y|Cores|CORES|1 Z|Threads|THREADS|1
     |Comment|COMMENT|(null) |Extra|EXTRA|(null) |Port|PORT|6818`),
 ];
@@ -215,7 +224,7 @@ export const sinfo: SlurmCommand = (deps, invocation) => {
   const nodes = members.filter(
     ({ name, state }) =>
       (names?.includes(name) ?? true) &&
-      (!options.has('list-reasons') || state in REASONS) &&
+      (!options.has('list-reasons') || reasonOf({ state }) !== undefined) &&
       (!options.has('dead') || state === 'down') &&
       (!options.has('responding') || state !== 'down') &&
       (states?.some((each) => [state, SHORT_STATES[state]].includes(each)) ?? true),

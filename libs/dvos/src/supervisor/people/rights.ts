@@ -50,6 +50,11 @@ export class Rights {
     return this.#managers.get(name)?.hasPassed === false;
   }
 
+  /** Whether the person was a supra-administrator at their last request. */
+  isClusterWide(name: string): boolean {
+    return this.#clusterWide.has(name);
+  }
+
   /** Whether the commands of a task have a manager's rights. */
   managesIn(record: TaskRecord): boolean {
     return this.isTrusted(record) && this.isManager(record.user ?? '');

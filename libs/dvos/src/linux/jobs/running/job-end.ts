@@ -12,6 +12,7 @@ import type { JobDeps } from '../job-deps.js';
 import { setDetail } from '../records/job-detail.js';
 import { elapsedMsOf, hostOf, type Job, requeuedAtRecall } from '../records/job-record.js';
 import { jobSlices } from '../scheduling/capacity.js';
+import { kindOf } from '../scheduling/quick-failures.js';
 import { filesOf } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import { taskOutputOf } from './job-output.js';
@@ -62,8 +63,21 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   job.endedAt = endedAt;
   run.save = undefined;
   charge(deps, job, { isLast: true });
+  noteOutcome(deps, job);
   if (run.stop!.state === 'PENDING') requeue(deps, job);
   else endJob(deps, job, run.stop!.state!);
+}
+
+/** Asks the API to check a node on which quick failures gather. The failure of a job on several nodes points to none of them. */
+function noteOutcome({ jobs, emit }: EndDeps, job: Job): void {
+  const submission = jobs.table.submissionOf(job);
+  const { parts, stop } = job.run!;
+  if (submission.kind !== 'batch' || parts.length > 1 || !['COMPLETED', 'FAILED'].includes(stop!.state!))
+    return;
+  const { node } = parts[0]!;
+  const outcome = { hasFailed: stop!.state === 'FAILED', ranMs: elapsedMsOf(job) };
+  if (jobs.quickFailures.noteEnd(kindOf(job, submission), node, outcome))
+    emit({ kind: 'node.check-wanted', pid: null, node, text: '' });
 }
 
 /** A script that has lost a task or a process with its loan can end with any exit code, before the primary hears why. */

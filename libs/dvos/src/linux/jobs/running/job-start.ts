@@ -15,6 +15,7 @@ import { holdForOwner, hostOf, type Job } from '../records/job-record.js';
 import { type CapacityDeps, jobSlices, misfitOf } from '../scheduling/capacity.js';
 import { gpuTypeOf } from '../scheduling/gpu-types.js';
 import { NodeRules } from '../scheduling/node-rules.js';
+import { kindOf } from '../scheduling/quick-failures.js';
 import type { StartFailures } from '../scheduling/start-failures.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { endJob } from './job-end.js';
@@ -165,6 +166,8 @@ async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promis
   await Promise.all(others.map((task) => start(task, server)));
   head.record.queued = undefined;
   await start(head, payload ? commandOf(deps, job, payload) : server);
+  if (kind === 'batch' && others.length === 0)
+    jobs.quickFailures.noteStart(kindOf(job, jobs.table.submissionOf(job)), head.record.node);
   mailAbout(deps, job, 'BEGIN');
 }
 

@@ -13,6 +13,7 @@ import { offersOf } from './node-offers.js';
 import { NodeRules } from './node-rules.js';
 import type { Obstacle } from './obstacle.js';
 import { partitionsOfJob, policyOf, qosNamed, removedPartitions, termsObstacleOf } from './partitions.js';
+import { kindOf } from './quick-failures.js';
 import type { StartFailures } from './start-failures.js';
 
 /** `obstacle` beside a request applies if the job neither starts nor gets a reservation. */
@@ -72,10 +73,15 @@ export class Prospects {
     const takesAllGpus = this.#takesAllGpus(job, submission, partition);
     const hasGpus = request.gpus || request.gpusPerRank || takesAllGpus;
     const key = partition.name + keys.get(request)! + (hasGpus ? `${job.limitSeconds} ${takesAllGpus}` : '');
-    return this.#known.getOrInsertComputed(key, () => this.#decide(job, submission, partition));
+    const avoided =
+      submission.kind === 'batch' ? this.deps.jobs.quickFailures.avoidedBy(kindOf(job, submission)) : [];
+    return this.#known.getOrInsertComputed(key + avoided.join(), () =>
+      this.#decide(job, submission, partition, avoided),
+    );
   }
 
-  #decide(job: Job, submission: Submission, partition: Partition): Prospect {
+  /** @param avoided nodes that the job uses only if it fits no other */
+  #decide(job: Job, submission: Submission, partition: Partition, avoided: readonly string[] = []): Prospect {
     const { deps, nodes } = this;
     const { siteAccounts, drained } = deps.spec().linux ?? {};
     const { owner, user } = submission;
@@ -124,6 +130,8 @@ export class Prospects {
       ...without(asked, due),
       scratchLeftMiB: scratch.isShared(asked) ? scratch.leftMiB(user) : undefined,
     };
+    if (avoided.length > 0 && placeJob(without(allowed, avoided), nodes))
+      return this.#afterFailures(job, this.#narrowed(without(allowed, avoided)));
     if (placeJob(allowed, nodes))
       return this.#afterFailures(job, job.run ? allowed : this.#narrowed(allowed));
     const lacksNodes = nodes.length < deps.peers.all().length || drained !== undefined || due.length > 0;

@@ -148,7 +148,9 @@ export class Scheduling {
 
   /** The first half of a decision. */
   *listWaiting(): Steps<WaitingList> {
+    const { jobs, peers } = this.deps;
     this.#failures.prune();
+    jobs.quickFailures.forget(peers.all().flatMap(({ nodeName, isClosed }) => (isClosed ? nodeName : [])));
     return yield* this.#waitingJobs.list(new Prospects(this.deps, this.#failures));
   }
 
