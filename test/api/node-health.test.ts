@@ -24,7 +24,8 @@ afterEach(async () => {
 });
 
 const db = () => started.database.unrestricted;
-const rest = (method, path, body?) => started.cluster.rest<Record<string, never>>(started.admin, method, path, body);
+const rest = (method, path, body?) =>
+  started.cluster.rest<Record<string, never>>(started.admin, method, path, body);
 const cordonOf = async (name) => (await rest('GET', `nodes/${name}`)).cordon;
 const sparedBecause = async (name) => (await rest('GET', `nodes/${name}/rules`)).health.sparedBecause;
 const alerting = async () =>
@@ -128,4 +129,8 @@ test('a job queue cordons a node only for a supra-administrator, and only one of
   expect(await db().node.count({ where: { wantedState: 'active' } })).toBe(3);
   await ask(root, 'n1');
   expect(await cordonOf('n1')).toMatchObject({ reason: 'fan', by: 'user/root1' });
+  const token = await db().apiToken.findFirstOrThrow({ where: { role: 'supra-admin' } });
+  await expect(ask('token:unknown', 'n1')).rejects.toMatchObject({ code: 'NotAllowed' });
+  await ask(`token:${token.id}`, 'n1');
+  expect(await cordonOf('n1')).toMatchObject({ by: `token/${token.name}` });
 });

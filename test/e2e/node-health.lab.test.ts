@@ -45,7 +45,7 @@ describeAsRoot('a node that turns bad', () => {
   test('scontrol update cordons it with a reason, and resumes it', async () => {
     expect(await bash('scontrol update NodeName=node3 State=DRAIN')).toContain('You must specify a reason');
     const listed = await bash('scontrol update NodeName=node3 State=DRAIN Reason="new fan" && sinfo -hR');
-    expect(listed).toMatch(/^new fan +admin +\d{4}-\S+ node3\n$/);
+    expect(listed).toMatch(/^new fan +first sta +\d{4}-\S+ node3\n$/);
     expect((await stack.drvs('node', 'list')).stdout).toMatch(/node3 .* new fan\n/);
     expect(await bash('scontrol update NodeName=node3 State=RESUME && sinfo -hR && echo none')).toBe(
       'none\n',
