@@ -65,7 +65,11 @@ describeAsRoot('a node that turns bad', () => {
       reason: expect.stringContaining('bad memory'),
     });
     await until('the node is empty', async () => (await get('nodes/node2')).state === 'drained' && isIdle());
-    expect(await bash('sinfo -hR -o "%E %N"')).toMatch(/bad memory.* node2\n$/);
+    // The queue learns of the drain with its next spec.
+    await until(
+      'sinfo has the reason',
+      async () => (await bash('sinfo -hR -o "%E %N"')) === 'bad memory node2\n',
+    );
     await until('the alert fires', async () =>
       JSON.stringify(await get('alerts')).includes('node-unhealthy'),
     );

@@ -33,10 +33,11 @@ interface MovablePart extends Omit<JobMove, 'to'> {
  */
 export function movesToFit(
   request: PlaceRequest,
-  free: readonly Room[],
+  allFree: readonly Room[],
   running: readonly RunningJob[],
   waitMs: number,
 ): JobMove[] {
+  const free = allFree.filter(({ node }) => !request.suspectNodes?.includes(node));
   const byMostFree = (a: Room, b: Room): number => b.cpus - a.cpus || b.memoryMiB - a.memoryMiB;
   if (free.reduce((sum, { cpus }) => sum + cpus, 0) < request.ranks * request.cpusPerRank) return [];
   // No move frees a GPU or lifts an exclusion, so the other nodes can only receive jobs.

@@ -32,6 +32,8 @@ export interface PlaceRequest extends JobRequest {
   savedParts?: readonly JobPart[];
   /** It takes these only if the others have no room for it. */
   avoidedNodes?: readonly string[];
+  /** Excluded nodes on which such jobs have failed. No running job is moved there to make room for this one. */
+  suspectNodes?: readonly string[];
   staysInCpuGroup?: boolean;
   sparesGpus?: boolean;
 }

@@ -68,11 +68,16 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   else endJob(deps, job, run.stop!.state!);
 }
 
-/** Asks the API to check a node on which quick failures gather. The failure of a job on several nodes points to none of them. */
+/** Asks the API to check a node on which quick failures gather. The end of a job that has run on several nodes points to none of them. */
 function noteOutcome({ jobs, emit }: EndDeps, job: Job): void {
   const submission = jobs.table.submissionOf(job);
-  const { parts, stop } = job.run!;
-  if (submission.kind !== 'batch' || parts.length > 1 || !['COMPLETED', 'FAILED'].includes(stop!.state!))
+  const { parts, stop, moves } = job.run!;
+  if (
+    submission.kind !== 'batch' ||
+    parts.length > 1 ||
+    moves?.length ||
+    !['COMPLETED', 'FAILED'].includes(stop!.state!)
+  )
     return;
   const { node } = parts[0]!;
   const outcome = { hasFailed: stop!.state === 'FAILED', ranMs: elapsedMsOf(job) };

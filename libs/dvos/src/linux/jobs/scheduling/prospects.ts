@@ -131,7 +131,10 @@ export class Prospects {
       scratchLeftMiB: scratch.isShared(asked) ? scratch.leftMiB(user) : undefined,
     };
     if (avoided.length > 0 && placeJob(without(allowed, avoided), nodes))
-      return this.#afterFailures(job, this.#narrowed(without(allowed, avoided)));
+      return this.#afterFailures(
+        job,
+        this.#narrowed({ ...without(allowed, avoided), suspectNodes: avoided }),
+      );
     if (placeJob(allowed, nodes))
       return this.#afterFailures(job, job.run ? allowed : this.#narrowed(allowed));
     const lacksNodes = nodes.length < deps.peers.all().length || drained !== undefined || due.length > 0;
