@@ -1,5 +1,6 @@
 /** Hands messages to the SMTP server of the setting `mail.smtp`. */
 
+import * as oidc from 'openid-client';
 import type { Smtp } from '../settings/settings.js';
 import { senderOf } from './sender.js';
 
@@ -92,7 +93,6 @@ export class Mailer {
   /** OAuth 2.0's client credentials grant (RFC 6749, section 4.4). */
   async #requestToken(tokenUrl: string): Promise<string> {
     const { clientId, clientSecret, scope = DEFAULT_SCOPE } = this.smtp;
-    const oidc = await import('openid-client');
     const client = new oidc.Configuration(
       { issuer: tokenUrl, token_endpoint: tokenUrl },
       clientId!,
