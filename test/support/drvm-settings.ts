@@ -31,7 +31,8 @@ export const STORED_ELSEWHERE =
 /** Identity, state, measurements and history. */
 export const NOT_SETTINGS = {
   Drvm: list(`id name request linuxNumber state wantedState detail detailText authorityCertificate authorityKey generation homeIndex homeEpoch
-    storageVersion adoptedGeneration replicaReport isReleased suspendedAt startRefusedAt stops discardedAtStop awaitsRestore nextSliceIndex createdAt`),
+    storageVersion adoptedGeneration replicaReport isReleased suspendedAt suspendedRules
+    startRefusedAt stops discardedAtStop awaitsRestore nextSliceIndex createdAt`),
   Slice:
     list(`id drvmId tenantId nodeId pool index heldCpuMilli heldMemoryMiB heldDiskGiB heldNetworkMbps heldSince isReleased
     chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB chargedDiskGiB chargedHeldDiskGiB

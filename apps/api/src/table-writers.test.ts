@@ -20,6 +20,8 @@ const EXCEPTIONS = {
   'platform/api-processes/api-processes.ts': /^node$/,
   // One statement records a failover in both tables.
   'drvms/repositories/drvm.repository.ts': /^slice$/,
+  // Notes a student's activity in a column of its own, and lies below the courses' repository.
+  'drvms/repositories/class-end.repository.ts': /^course_seat$/,
   // One statement records a heartbeat on the node, or on its channel while the node's row is locked.
   'cluster/nodes/node.repository.ts': /^agent_channel$/,
   // Updates the identity of attached devices with the devices themselves, and lies below their repository.
