@@ -194,6 +194,18 @@ describe('the spec of a linux DRVM', () => {
   );
 
   test(
+    'refuses a snapshot with the cause',
+    async () => {
+      await nodes('n1');
+      await create();
+      await expect(rest('POST', 'drvms/lab/snapshots', {})).rejects.toThrow(
+        'a linux DRVM does not support snapshots',
+      );
+    },
+    TEST_MS,
+  );
+
+  test(
     'has a number that no other DRVM has',
     async () => {
       const [agent] = await nodes('n1');

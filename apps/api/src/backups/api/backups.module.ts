@@ -3,6 +3,7 @@ import { LinksModule } from '../../cluster/agents/links.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
+import { ProcessesModule } from '../../drvms/processes/processes.module.js';
 import { EnvironmentsModule } from '../../environments/environments.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
@@ -19,7 +20,15 @@ import { SnapshotsController } from './snapshots.controller.js';
 import { SnapshotsService } from './snapshots.service.js';
 
 @Module({
-  imports: [EnvironmentsModule, GuestsModule, DrvmsModule, FilesModule, LinksModule, OperationsModule],
+  imports: [
+    EnvironmentsModule,
+    GuestsModule,
+    DrvmsModule,
+    FilesModule,
+    LinksModule,
+    OperationsModule,
+    ProcessesModule,
+  ],
   controllers: [BackupsController, SnapshotsController],
   providers: [
     BackupCatalog,

@@ -1,8 +1,9 @@
-import { DrvsError, msg, type SnapshotView } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg, requireFeature, type SnapshotView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { FilesService } from '../../drvms/files/files.service.js';
 import { GuestsService } from '../../drvms/guests/guests.service.js';
+import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 
@@ -25,11 +26,12 @@ export class SnapshotsService {
   constructor(
     private readonly files: FilesService,
     private readonly guests: GuestsService,
+    private readonly primary: PrimaryService,
   ) {}
 
   async list(actor: Actor, drvm: string): Promise<SnapshotView[]> {
     requirePermission(actor, 'file:read');
-    if (await this.guests.hasGuests(actor, drvm)) return this.guests.listSnapshots(actor, drvm);
+    if (await this.#hasGuests(actor, drvm)) return this.guests.listSnapshots(actor, drvm);
     const top = await this.files.list(actor, drvm, '/');
     if (!top.some(({ path, kind }) => path === FOLDER && kind === 'directory')) return [];
     const found = await this.files.list(actor, drvm, FOLDER);
@@ -41,7 +43,9 @@ export class SnapshotsService {
   async create(actor: Actor, drvm: string, request: NewSnapshot): Promise<SnapshotView> {
     const name = request.name ?? new Date().toISOString().slice(0, 19).replaceAll(':', '-');
     requirePermission(actor, 'file:write');
-    if (await this.guests.hasGuests(actor, drvm))
+    const { dvos } = await this.primary.find(actor, drvm, 'view');
+    requireFeature(dvos, 'snapshots');
+    if (capabilitiesOf(dvos).guests)
       return this.guests.changeSnapshot(actor, drvm, { name, action: 'create' });
     await this.files.makeDirectory(actor, drvm, FOLDER, true);
     await this.files.makeDirectory(actor, drvm, `${FOLDER}/${name}`, false);
@@ -50,7 +54,7 @@ export class SnapshotsService {
 
   async restore(actor: Actor, drvm: string, name: string): Promise<SnapshotView> {
     const path = await this.#pathOf(actor, drvm, name);
-    if (await this.guests.hasGuests(actor, drvm))
+    if (await this.#hasGuests(actor, drvm))
       return this.guests.changeSnapshot(actor, drvm, { name, action: 'restore' });
     await this.files.rename(actor, drvm, { from: path, to: '/', replace: true });
     return { name };
@@ -58,9 +62,13 @@ export class SnapshotsService {
 
   async remove(actor: Actor, drvm: string, name: string): Promise<void> {
     const path = await this.#pathOf(actor, drvm, name);
-    if (await this.guests.hasGuests(actor, drvm))
+    if (await this.#hasGuests(actor, drvm))
       await this.guests.changeSnapshot(actor, drvm, { name, action: 'delete' });
     else await this.files.remove(actor, drvm, path, true);
+  }
+
+  async #hasGuests(actor: Actor, drvm: string): Promise<boolean> {
+    return capabilitiesOf((await this.primary.find(actor, drvm, 'view')).dvos).guests === true;
   }
 
   async #pathOf(actor: Actor, drvm: string, name: string): Promise<string> {

@@ -1,5 +1,4 @@
 import {
-  capabilitiesOf,
   DrvsError,
   GuestAction,
   GuestRow,
@@ -38,10 +37,6 @@ export class GuestsService {
     private readonly specs: SpecPush,
     private readonly disks: GuestDisks,
   ) {}
-
-  async hasGuests(actor: Actor, drvm: string): Promise<boolean> {
-    return capabilitiesOf((await this.primary.find(actor, drvm, 'view')).dvos).guests === true;
-  }
 
   async list(actor: Actor, drvm: string): Promise<GuestRow[]> {
     const found = await this.primary.authorize(actor, drvm, 'view');
