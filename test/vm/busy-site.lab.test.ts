@@ -1,9 +1,9 @@
-import { test } from '@jest/globals';
+import { expect, test } from '@jest/globals';
 import { expectUnnoticedMaintenance } from '../e2e/busy-site/maintenance.js';
-import { expectProjectFolder } from '../e2e/busy-site/project-folder.js';
 import { setUpBusySite } from '../e2e/busy-site/site.js';
+import { tokens } from '../e2e/interactive/site.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { startSite } from './site/site.js';
+import { soon, startSite } from './site/site.js';
 
 /** Under emulation, backups without a break take two thirds of the nodes' CPU time. */
 const BACKUP_INTERVAL_MS = 150_000;
@@ -26,6 +26,28 @@ async function start() {
   };
 }
 
+/** @returns the output and errors of a person's script */
+async function sh(user, node, script) {
+  const command = ['sh', '-c', `exec 2>&1; ${script}; true`];
+  const running = site.drvsAs(tokens[user], 'run', 'lab', '--node', node, '--', ...command);
+  running.child.stdin.end();
+  return (await running).stdout;
+}
+
+/** The members change each other's files whatever their umask, and neither a colleague nor a removed member reads them. */
+async function expectProjectFolder() {
+  const notes = '/home/projects/optics/notes';
+  await site.drvs('project', 'set', 'lab', 'optics', '--members', 'ana,beto');
+  await soon('ana writes to the folder', async () => {
+    expect(await sh('ana', 'node1', `umask 077; echo one >${notes}`)).toBe('');
+    return true;
+  });
+  expect(await sh('beto', 'node2', `echo two >>${notes}; cat ${notes}`)).toBe('one\ntwo\n');
+  expect(await sh('eva', 'node1', `cat ${notes}`)).toContain('Permission denied');
+  await site.drvs('project', 'set', 'lab', 'optics', '--members', 'beto');
+  expect(await sh('ana', 'node1', `cat ${notes}`)).toContain('Permission denied');
+}
+
 describeAsRoot('A full, busy site', () => {
   describeWith(
     'qemu',
@@ -40,6 +62,6 @@ describeAsRoot('A full, busy site', () => {
       () => expectUnnoticedMaintenance(site.reboot, BACKUP_INTERVAL_MS),
       40 * 60_000,
     );
-    test("keeps a project's folder to its members", expectProjectFolder, 10 * 60_000);
+    test("keeps a project's folder to its members", expectProjectFolder, 15 * 60_000);
   });
 });

@@ -31,10 +31,11 @@ export async function startSite(resources: AsyncDisposableStack, { system, varia
   resources.defer(() => api.kill());
   await api.start();
   const { token } = await api.bootstrap();
-  const drvs = (...args) =>
+  const drvsAs = (bearer, ...args) =>
     promisify(execFile)(process.execPath, [join(ROOT, 'apps/cli/dist/main.js'), ...args.map(String)], {
-      env: { DRVS_URL: api.url, DRVS_TOKEN: token },
+      env: { DRVS_URL: api.url, DRVS_TOKEN: bearer },
     });
+  const drvs = (...args) => drvsAs(token, ...args);
   async function rest(method, path, body?, bearer = token) {
     const headers = {
       authorization: `Bearer ${bearer}`,
@@ -87,7 +88,7 @@ export async function startSite(resources: AsyncDisposableStack, { system, varia
     await node.reboot();
     await node.sh(`${mounts}; systemctl enable --now drvs-agent`);
   }
-  return { folder, reboot, spawn, url: api.url, token, drvs, rest, server, nodes };
+  return { folder, reboot, spawn, url: api.url, token, drvs, drvsAs, rest, server, nodes };
 }
 
 /** The guests' disks are discarded, and with them the cause of a failure. */
