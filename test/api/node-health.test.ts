@@ -72,6 +72,15 @@ test('a command that fails on every node alerts, and cordons none', async () => 
   expect(await alerting()).toHaveLength(3);
 });
 
+test("a prolog that fails for one person's jobs alerts, and takes the node from nobody else", async () => {
+  const prolog = { name: 'prolog', passed: false, detail: 'no home' };
+  await check(agents[0], [...PASSES, { ...prolog, isOfOnePerson: true }]);
+  expect([await sparedBecause('n1'), await cordonOf('n1')]).toEqual(['person', undefined]);
+  expect(await alerting()).toEqual(['node/n1']);
+  await check(agents[0], [...PASSES, prolog]);
+  expect(await cordonOf('n1')).toMatchObject({ reason: 'prolog: no home' });
+});
+
 test('nodes that fail together do not pass the limit', async () => {
   await Promise.all(agents.slice(0, 2).map((agent) => check(agent, FAILS)));
   expect(await db().node.count({ where: { wantedState: 'active' } })).toBe(2);

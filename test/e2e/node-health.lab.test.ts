@@ -60,7 +60,10 @@ describeAsRoot('a node that turns bad', () => {
     ).trim();
     await until('the job has begun', async () => (await bash('cat long')) === 'begun\n');
     writeFileSync(join(folder, 'health-node2'), 'bad memory\n');
-    await drvs('node check node2');
+    expect(await stack.drvs('node', 'check', 'node2')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('node2 has failed its health check: bad memory'),
+    });
     expect((await get('nodes/node2')).cordon).toMatchObject({
       reason: expect.stringContaining('bad memory'),
     });
@@ -88,12 +91,10 @@ describeAsRoot('a node that turns bad', () => {
     expect(await bash('sinfo -hR; echo none')).toBe('none\n');
   });
 
-  test('loses no job to a prolog that fails', async () => {
+  test('loses no job to a prolog that fails, and stays in service while that concerns one person', async () => {
     writeFileSync(join(folder, 'prolog-node3'), 'no licence daemon\n');
     expect(await bash('sbatch -QW -a 1-9 --mem=50 -o /dev/null --wrap "sleep 1"; echo $?')).toBe('0\n');
-    await until(
-      'the cordon',
-      async () => (await get('nodes/node3')).cordon?.reason === 'prolog: no licence daemon',
-    );
+    await until('the check', async () => (await get('nodes/node3/rules')).health.sparedBecause === 'person');
+    expect((await get('nodes/node3')).cordon).toBeUndefined();
   });
 });

@@ -11,6 +11,10 @@ export const HealthItem = z.object({
   passed: z.boolean(),
   detail: z.string().describe('What is wrong; empty if the part has passed'),
   detailText: LocalizableView.optional().describe('The detail, for translation'),
+  isOfOnePerson: z
+    .boolean()
+    .optional()
+    .describe("The prolog or epilog has failed only for one person's jobs"),
 });
 export type HealthItem = z.infer<typeof HealthItem>;
 
@@ -42,8 +46,7 @@ export const CordonView = z.object({
 });
 export type CordonView = z.infer<typeof CordonView>;
 
-/** `common`: other nodes fail in the same way. `limit`: too many nodes are cordoned. `off`: failure handling is off. */
-export const SPARED_CAUSES = ['common', 'limit', 'off'] as const;
+export const SPARED_CAUSES = ['common', 'person', 'limit', 'off'] as const;
 
 export const HealthView = z.object({
   at: Timestamp,
@@ -52,7 +55,7 @@ export const HealthView = z.object({
     .enum(SPARED_CAUSES)
     .nullable()
     .describe(
-      'Why a node that has failed stays in service. common: other nodes fail too; limit: the limit of automatic cordons is reached; off: failure handling is off',
+      'Why a node that has failed stays in service. common: other nodes fail too; person: only the jobs of one person fail; limit: the limit of automatic cordons is reached; off: failure handling is off',
     ),
 });
 export type HealthView = z.infer<typeof HealthView>;

@@ -1,7 +1,7 @@
 import type { NodeInventoryView, NodeRulesView, TopologyView } from '@drvs/contracts';
 import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps, parseNumber } from '@drvs/input';
 import type { Command } from 'commander';
-import { usage } from '../failure.js';
+import { Failure, usage } from '../failure.js';
 import { renderColumns, renderFacts } from '../output/table.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -18,6 +18,7 @@ const CLASSES = {
 const CHECK_POLL_MS = 500;
 const SPARED = {
   common: 'other nodes fail in the same way',
+  person: 'only the jobs of one person fail',
   limit: 'health checks may cordon no further node',
   off: 'failure handling is off',
 };
@@ -97,7 +98,9 @@ export function registerInventory(program: Command, shell: Shell): void {
 
   node
     .command('check')
-    .description('run the burn-in check and the health check of a node, and show the results')
+    .description(
+      'run the burn-in check and the health check of a node, and show the results; exits with 1 if the health check fails',
+    )
     .argument('<node>')
     .option('--no-wait', 'do not wait for the result')
     .option('--last', 'show the last result without rerunning the check')
@@ -114,6 +117,11 @@ export function registerInventory(program: Command, shell: Shell): void {
       }
       progress.clear();
       shell.result(view, renderRules);
+      const fault = view.health?.items.find(({ passed }) => !passed);
+      if (fault && options.wait && !options.last)
+        throw new Failure('OperationFailed', `${name} has failed its health check: ${fault.detail}`, {
+          hint: `Repair it, and run \`drvs node check ${name}\` again.`,
+        });
     });
 
   program

@@ -19,12 +19,19 @@ export type HealthRecord = z.infer<typeof HealthRecord>;
 
 export const faultsIn = (items: readonly HealthItem[]): HealthItem[] => items.filter(({ passed }) => !passed);
 
-/** The faults that are the node's own. One that all compared nodes share lies with a server, a script or a job. */
-export function ownFaultsOf(items: readonly HealthItem[], others: readonly HealthItem[][]): HealthItem[] {
-  return faultsIn(items).filter(({ name }) => {
+/**
+ * The first fault that is the node's own, or why it has none. One that all compared nodes share lies with a server or a script.
+ * One that only one person's jobs have met may be theirs, and must not take the node from others.
+ */
+export function verdictOn(
+  items: readonly HealthItem[],
+  others: readonly HealthItem[][],
+): HealthItem | 'common' | 'person' {
+  const unshared = faultsIn(items).filter(({ name }) => {
     const compared = others.flat().filter((item) => item.name === name);
     return compared.length === 0 || compared.some(({ passed }) => passed);
   });
+  return unshared.find(({ isOfOnePerson }) => !isOfOnePerson) ?? (unshared.length > 0 ? 'person' : 'common');
 }
 
 /** @param counts `open` includes the node itself */

@@ -23,7 +23,7 @@ const DRAIN_AGAIN_MS = 600_000;
 export interface CheckOutcome {
   items: HealthItem[];
   /** For a node in service that has failed: the fault that is its own, or why it has none. */
-  verdict?: HealthItem | 'common' | 'off';
+  verdict?: HealthItem | 'common' | 'person' | 'off';
   /** An administrator has asked for the check. */
   isRequested: boolean;
 }

@@ -18,7 +18,7 @@ import { Database } from '../../platform/database/database.js';
 import { DrainsService } from '../plans/drains.service.js';
 import { FailureSettings } from './failure-settings.js';
 import { drvmsOf, needsOf } from './health-needs.js';
-import { faultsIn, ownFaultsOf } from './health-policy.js';
+import { faultsIn, verdictOn } from './health-policy.js';
 import { type CheckOutcome, inService, recordCheck, recordPlan } from './health-records.js';
 
 const CHECK_EVERY_MS = 60_000;
@@ -114,7 +114,7 @@ export class NodeHealth implements BeforeApplicationShutdown {
       ...others.map((other) => this.#ask(other, { ...needs, gpus: [] }, true).catch(() => [])),
     ]);
     if (faultsIn(items).length === 0) return { items };
-    return { items, verdict: ownFaultsOf(items, compared)[0] ?? 'common' };
+    return { items, verdict: verdictOn(items, compared) };
   }
 
   /** Other nodes in service. Those that share a DRVM with this one come first, since they need the same. */

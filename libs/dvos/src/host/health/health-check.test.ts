@@ -73,9 +73,21 @@ test('a prolog waits for the epilog before it, and a failure is reported once', 
   expect(readFileSync(join(folder, 'log'), 'utf8')).toBe('epilog\nprolog_slurmd 2\n');
   await expect(hooks.beforeJob({ SLURM_JOB_ID: '3' })).rejects.toMatchObject({ code: 'StateConflict' });
   expect(hooks.hasUnreportedFailure).toBe(true);
-  const reports = [false, true, false].map((isProbe) => Object.fromEntries(hooks.report(isProbe)).prolog);
+  const reports = [false, true, false].map(
+    (isProbe) => Object.fromEntries(hooks.report(isProbe)).prolog?.cause,
+  );
   expect(reports).toEqual(['dirty', 'dirty', undefined]);
   expect(hooks.hasUnreportedFailure).toBe(false);
+});
+
+test("a prolog's failure is one person's until it fails for a second before it passes again", async () => {
+  const hooks = new JobHooks(commands, { prolog: script('[ $SLURM_JOB_UID = good ]') }, LOG);
+  const verdicts = [];
+  for (const uid of ['ana', 'ana', 'good', 'beto', 'ana']) {
+    await hooks.beforeJob({ SLURM_JOB_UID: uid }).catch(() => {});
+    verdicts.push(Object.fromEntries(hooks.report(false)).prolog?.isOfOnePerson);
+  }
+  expect(verdicts).toEqual([true, true, undefined, true, false]);
 });
 
 test('the check names each part that the DRVMs need and cannot use', async () => {

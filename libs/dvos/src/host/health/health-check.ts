@@ -48,13 +48,11 @@ export class HealthCheck {
       ['gpus', needs.gpus.length > 0 && this.#gpus(needs.gpus)],
       ['command', command && this.#shared('command', () => this.commands.run(command))],
     ];
-    const faults: [HealthPart, Fault][] = [];
-    for (const [name, check] of checks) if (check) faults.push([name, await check]);
-    return [...faults, ...this.hooks.report(isProbe)].map(([name, fault]) => ({
-      name,
-      passed: fault === undefined,
-      ...textFields('detail', fault ?? ''),
-    }));
+    const items: HealthItem[] = [];
+    for (const [name, check] of checks) if (check) items.push(itemOf(name, await check));
+    for (const [name, failure] of this.hooks.report(isProbe))
+      items.push({ ...itemOf(name, failure?.cause), isOfOnePerson: failure?.isOfOnePerson });
+    return items;
   }
 
   #folder(folder: string): Promise<Fault> {
@@ -88,6 +86,12 @@ export class HealthCheck {
     return this.#running.getOrInsertComputed(key, () => check().finally(() => this.#running.delete(key)));
   }
 }
+
+const itemOf = (name: HealthPart, fault: Fault): HealthItem => ({
+  name,
+  passed: fault === undefined,
+  ...textFields('detail', fault ?? ''),
+});
 
 const firstOf = async (checks: Promise<Fault>[]): Promise<Fault> =>
   (await Promise.all(checks)).find((fault) => fault !== undefined);

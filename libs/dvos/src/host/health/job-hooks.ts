@@ -10,8 +10,16 @@ const RECENT_MS = 60_000;
 type Hook = 'prolog' | 'epilog';
 type Variables = Record<string, string>;
 
+export interface HookFailure {
+  readonly cause: Localizable;
+  /** No other person's job has failed the hook since it last passed. */
+  readonly isOfOnePerson: boolean;
+}
+
 export class JobHooks {
-  readonly #failures = new Map<Hook, { cause: Localizable; recent: Deadline; isReported: boolean }>();
+  readonly #failures = new Map<Hook, HookFailure & { recent: Deadline; isReported: boolean }>();
+  /** The uids of the jobs that have failed each hook since it last passed. */
+  readonly #failingUids = new Map<Hook, Set<string | undefined>>();
   readonly #epilogs = new Set<Promise<boolean>>();
 
   constructor(
@@ -25,7 +33,7 @@ export class JobHooks {
   }
 
   /** The configured hooks, each with its failure since the last report. A probe gets the recent ones too. */
-  report(isProbe: boolean): [Hook, Localizable | undefined][] {
+  report(isProbe: boolean): [Hook, HookFailure | undefined][] {
     return (['prolog', 'epilog'] as const)
       .filter((hook) => this.programs[hook])
       .map((hook) => {
@@ -33,7 +41,7 @@ export class JobHooks {
         if (!failure || (failure.isReported && (!isProbe || failure.recent.hasPassed)))
           return [hook, undefined];
         failure.isReported ||= !isProbe;
-        return [hook, failure.cause];
+        return [hook, failure];
       });
   }
 
@@ -56,9 +64,18 @@ export class JobHooks {
     const program = this.programs[hook];
     const cause =
       program && (await this.commands.run(program, { ...variables, SLURM_SCRIPT_CONTEXT: `${hook}_slurmd` }));
-    if (cause === undefined) return true;
+    if (cause === undefined) {
+      this.#failingUids.delete(hook);
+      return true;
+    }
+    const uids = this.#failingUids.getOrInsert(hook, new Set()).add(variables.SLURM_JOB_UID);
     this.log.warn({ ...variables, cause: String(cause) }, `the ${hook} has failed`);
-    this.#failures.set(hook, { cause, recent: new Deadline(RECENT_MS), isReported: false });
+    this.#failures.set(hook, {
+      cause,
+      isOfOnePerson: uids.size === 1,
+      recent: new Deadline(RECENT_MS),
+      isReported: false,
+    });
     return false;
   }
 }
