@@ -39,7 +39,9 @@ const POLICY = {
     'DRVS orders jobs by tier, then by the priority of their QOS, then by fair share. It has no weights or other factors.',
   preemption:
     'In DRVS jobs are moved or saved for a partition of a higher tier that lists its projects. For any other, only those of the QOS `preemptible` are.',
-  hook: "DRVS runs none of the site's scripts or plugins around a job.",
+  nodeCommand:
+    'Set this on each node, as DRVS_PROLOG, DRVS_EPILOG or DRVS_HEALTH_COMMAND in /etc/drvs/agent.conf.',
+  hook: "Of the site's scripts and plugins around a job, DRVS runs only a node's prolog and epilog.",
   nodeState: 'DRVS keeps the state of its nodes itself. Drain a node that is to take no jobs.',
   traitsNeedRights: 'Only a supra-administrator can give nodes features. Ask one to repeat the import.',
   featureName: 'A feature becomes a trait of a node only if it is a plain word.',
@@ -110,6 +112,7 @@ const RULES: Record<EntryKind, Rules> = {
     [keys('accountingstorageenforce'), 'unenforced'],
     [keys('priority.* fairshare.*'), 'priority'],
     [keys('preempt.*'), 'preemption'],
+    [keys('prolog epilog healthcheckprogram'), 'nodeCommand'],
     [
       keys('(task|srun|resv)?(pro|epi)log(slurmctld)? jobsubmitplugins clifilterplugins plugstackconfig'),
       'hook',

@@ -253,6 +253,14 @@ describe('a restriction', () => {
   });
 });
 
+test("a node's commands are listed with the agent's settings that replace them", () => {
+  const { report } = plan(
+    'Prolog=/p\nEpilog=/e\nHealthCheckProgram=/usr/sbin/nhc\nTaskProlog=/t\nNodeName=n01',
+  );
+  const { settings } = report.omissions.find((omission) => JSON.stringify(omission).includes('DRVS_PROLOG'));
+  expect(settings.map(({ lines }) => String(lines))).toEqual(['1', '2', '3']);
+});
+
 describe("a user's own", () => {
   test.each([
     [{ name: 'local' }, ['dump:11 Partition=p']],
