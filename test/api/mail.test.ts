@@ -44,6 +44,8 @@ test('saving a server sends a test, and doctor reports it until a test has passe
   expect(await doctor()).toBeUndefined();
   (await api.admin.post('/mail/test', {})).expect(409);
 
+  expect((await save({ ...smtp.setting, secure: true })).mailTest.error).toContain('only for port 465');
+
   smtp.refusals.set('drvs@example.org', '554 5.7.1 Relay access denied');
   expect((await save(smtp.setting)).mailTest).toEqual({
     recipient: 'drvs@example.org',

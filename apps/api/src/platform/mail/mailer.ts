@@ -10,6 +10,10 @@ const DEFAULT_SCOPE = 'https://outlook.office365.com/.default';
 const LOOPBACK = ['127.0.0.1', 'localhost'];
 /** The statuses of RFC 3463 and RFC 7505 for a bad destination address. Other refusals may be the server's own fault. */
 const BAD_ADDRESS = /^5\d\d[ -]5\.1\.(1|2|3|6|10)\b/;
+/** OpenSSL's reason when a server greets in plain text. Nodemailer replaces the error's code. */
+const NOT_TLS = 'wrong version number';
+const NO_IMPLICIT_TLS =
+  'the server does not begin with TLS on this port; set secure only for port 465, and otherwise requireTls';
 
 export interface Message {
   id: bigint | string;
@@ -42,8 +46,10 @@ export class Mailer {
       const {
         message: text,
         command,
+        reason,
         response = '',
-      } = thrown as Error & { command?: string; response?: string };
+      } = thrown as Error & { command?: string; reason?: string; response?: string };
+      if (reason === NOT_TLS) return { error: NO_IMPLICIT_TLS, isPermanent: false };
       const error = (text || String(thrown)).slice(0, MAX_ERROR_LENGTH).replaceAll('\0', '').toWellFormed();
       return { error, isPermanent: command === 'RCPT TO' && BAD_ADDRESS.test(response) };
     }
