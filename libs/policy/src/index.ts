@@ -92,6 +92,7 @@ export * from './resize/memory-shift.js';
 export * from './resize/resize.js';
 export type { Departure } from './restore/bring-back.js';
 export { planRestore, type RestoreMode } from './restore/restore.js';
+export { type DueTimes, decide, dueTimes, isTimeZone } from './schedules/due-times.js';
 export { dominantShare, fairOrder, type WaitingDemand } from './shares/fair-order.js';
 export { type DayReport, simulateDay } from './simulation/day.js';
 export {

@@ -1,8 +1,8 @@
 import { Deadline } from '@drvs/drvmm-core/async';
+import { dueTimes } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import { BACKUP_KINDS, CONTROL_PLANE } from '../../drvms/lifecycle/backup-work.js';
 import { systemActor } from '../../platform/access/actor.js';
-import { dueTimes } from '../../platform/background-jobs/due-times.js';
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';

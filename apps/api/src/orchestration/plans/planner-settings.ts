@@ -9,9 +9,8 @@ import {
   type PlannerSettingsView,
   type PlannerWindow,
 } from '@drvs/contracts';
-import { type PlannerPolicy, plannerPolicy } from '@drvs/policy';
+import { isTimeZone, type PlannerPolicy, plannerPolicy } from '@drvs/policy';
 import { z } from 'zod';
-import { isTimeZone } from '../../platform/background-jobs/due-times.js';
 
 const MAX_WINDOWS = 50;
 const Time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time is HH:MM');

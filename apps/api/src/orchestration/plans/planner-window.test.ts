@@ -1,5 +1,5 @@
+import { isTimeZone } from '@drvs/policy';
 import { describe, expect, test } from '@jest/globals';
-import { isTimeZone } from '../../platform/background-jobs/due-times.js';
 import { isInside, quietBecause } from './planner-window.js';
 
 const night = {

@@ -8,6 +8,7 @@ import {
   shortened,
   textFields,
 } from '@drvs/contracts';
+import { type DueTimes, decide, dueTimes } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -15,7 +16,6 @@ import type { Schedule } from '../../gen/client.js';
 import { type Actor, actorLabel, systemActor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { type DueTimes, decide, dueTimes } from '../../platform/background-jobs/due-times.js';
 import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';

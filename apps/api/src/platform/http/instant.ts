@@ -1,6 +1,6 @@
 import { InputError, parseEnd, parseInstant, parseStart } from '@drvs/input';
+import { isTimeZone } from '@drvs/policy';
 import { z } from 'zod';
-import { isTimeZone } from '../background-jobs/due-times.js';
 
 /** A date or time in a query, in the forms that the CLI takes. */
 export const Instant = z

@@ -1,5 +1,5 @@
+import { dueTimes } from '@drvs/policy';
 import { z } from 'zod';
-import { dueTimes } from '../background-jobs/due-times.js';
 
 /** What is shown in place of a secret; saved back, it would replace the only copy of the password. */
 export const HIDDEN = '(set)';
