@@ -70,7 +70,7 @@ const apiLayers = {
   interactive: ['gateways', 'ports', 'applications', 'ssh', 'streams'],
   gateway: [],
   backups: ['expiry', 'api', 'steps', 'control-plane', 'repository'],
-  jobs: ['import', 'queue', 'history', 'loans', 'reservations', 'projects'],
+  jobs: ['import', 'services', 'queue', 'history', 'loans', 'reservations', 'projects'],
   environments: [],
   images: [],
   drvms: [

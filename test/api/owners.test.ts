@@ -194,9 +194,11 @@ describe('the permission matrix', () => {
         consoles endedProcesses file files migrationPreview output snapshots processes processPage
         people.list people.showPolicy drvmAccounts jobPolicy people.showDiskPolicy diskPolicy
         jobQueue.report jobQueue.script jobReport jobScript projects.list projects jobLoans.list jobLoans
-        reservations.list reservations projectFolders.list projectFolders`,
+        reservations.list reservations projectFolders.list projectFolders
+        services.list services.show services.logs services.crontab services serviceLogs crontab`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
+        services.add services.control services.setCrontab addService controlService setCrontab
         guestExports.prepare guestExports.download
         applications.list applications applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
@@ -224,6 +226,7 @@ describe('the permission matrix', () => {
       'attachment.input': bytes,
       'fileTree.write': encodeFrame({ entries: [] }, new Uint8Array()),
       'processes.start': { program: '/bin/true' },
+      'services.add': { name: 'web', command: ['true'] },
       'processes.migrate': { to: 'node1' },
       'leases.set': { forSeconds: 3_600 },
       'resize.resize': { cpu: 0.2 },

@@ -32,6 +32,7 @@ import { JobLoansModule } from './jobs/loans/job-loans.module.js';
 import { ProjectsModule } from './jobs/projects/projects.module.js';
 import { JobQueueModule } from './jobs/queue/job-queue.module.js';
 import { ReservationsModule } from './jobs/reservations/reservations.module.js';
+import { ServicesModule } from './jobs/services/services.module.js';
 import { ClusterHistory } from './monitoring/cluster-map/cluster-history.service.js';
 import { ClusterMaps } from './monitoring/cluster-map/cluster-map.service.js';
 import { MetricsModule } from './monitoring/metrics/metrics.module.js';
@@ -103,6 +104,7 @@ export class AppModule {
         JobHistoryModule,
         QueueImportModule,
         ReservationsModule,
+        ServicesModule,
         JobLoansModule,
         GuestsModule,
         RefreshModule,

@@ -21,6 +21,7 @@ import type { ContainerContracts } from './method-contract.js';
 import { PeopleMethods } from './people.js';
 import { PortMethods } from './port-forward.js';
 import { ProjectFolderMethods } from './project-folders.js';
+import { ServiceMethods } from './services.js';
 import { SuspendMethods } from './suspension.js';
 import { StreamMethods } from './task-streams.js';
 import { GuestMethods } from './vm.js';
@@ -115,6 +116,7 @@ export const ContainerMethods = {
   ...PortMethods,
   ...StreamMethods,
   ...JobMethods,
+  ...ServiceMethods,
   ...PeopleMethods,
   ...ProjectFolderMethods,
   ...GuestMethods,

@@ -55,6 +55,7 @@ export * from './request-id.js';
 export * from './reservations.js';
 export * from './resources.js';
 export * from './rpc.js';
+export * from './services.js';
 export * from './site-folder.js';
 export * from './storage.js';
 export * from './suspension.js';

@@ -11,6 +11,7 @@ import { ProjectFolderServices, ProjectGids } from './project-folders.js';
 import { Project } from './projects.js';
 import { MAX_SCRATCH_MIB, QueueNode, QueuePolicy } from './queue-policy.js';
 import { AdvanceReservation } from './reservations.js';
+import { ServiceName } from './services.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
 export const LINUX_UIDS_PER_DRVM = 65_536;
@@ -217,7 +218,16 @@ export type Braking = z.infer<typeof Braking>;
 const Done = z.object({});
 
 const RoutedTasks = z
-  .array(TaskIdentity.extend({ index: z.int().min(0), uid: TaskAccount.shape.uid.optional() }))
+  .array(
+    TaskIdentity.extend({
+      index: z.int().min(0),
+      uid: TaskAccount.shape.uid.optional(),
+      /** The host name of its service. */
+      service: ServiceName.optional(),
+      /** The other accounts whose tasks may connect to it. */
+      clientUids: z.array(TaskAccount.shape.uid).optional(),
+    }),
+  )
   .max(MAX_TASKS);
 const RoutesVersion = z.string().max(100);
 /** The version of the routes that the agent has now. */

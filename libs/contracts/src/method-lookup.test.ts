@@ -19,10 +19,12 @@ test('each method has the expected rights', () => {
       process.deleteOutput process.kill process.output process.readOutput`),
     console: names('console.attach console.close console.input console.resize'),
     person: names(
-      'application.list application.memoryKills application.stop console.list job.control job.output job.script',
+      `application.list application.memoryKills application.stop console.list job.control job.output job.script
+      crontab.read service.control service.list`,
     ),
     account: names(
-      'application.launch application.start console.open job.submit job.submitLike port.connect process.start stream.open',
+      `application.launch application.start console.open job.submit job.submitLike port.connect process.start stream.open
+      crontab.write service.add`,
     ),
     file: names(`file.list file.makeDirectory file.read file.readTree file.remove file.rename file.stat
       file.write file.writeTree`),
@@ -37,13 +39,15 @@ test('each method has the expected rights', () => {
       job.countOfDepartment job.previewRequeue job.show job.usage
       job.answerHistory job.areKept job.listUncopied
       job.list job.listUnfit job.listUnsavable job.planDrain job.requeueOn job.reserve job.save job.saved
-      port.write stream.close stream.read stream.write
+      port.write service.shutDown stream.close stream.read stream.write
       process.importOutput process.list process.listEnded process.migrate process.wait`),
   });
 });
 
 test('a manager can only end, move or control the work of a site account', () => {
-  expect(methodsTagged('controlOnly')).toEqual(names('job.control process.kill process.migrate'));
+  expect(methodsTagged('controlOnly')).toEqual(
+    names('job.control process.kill process.migrate service.control'),
+  );
 });
 
 test('a gateway may call only streams and applications, which it can retry and send on a direct link', () => {

@@ -40,8 +40,10 @@ export const StreamTarget = z.discriminatedUnion('kind', [
   /** Another host, from the person's login task and so within the DRVM's network grants. */
   z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),
   Instance.extend({ kind: z.literal('application') }),
+  /** The HTTP port of the service with this job, if the person may reach it. */
+  z.object({ kind: z.literal('service'), job: z.int(), user: Person }),
   Session,
-  /** The first of the person's running jobs at `host` that listens on the port. A refusal may have a `JobHost` as `details.jobHost`. */
+  /** The first of the person's running jobs at `host` that listens on the port, or the service of that name. A refusal may have a `JobHost` as `details.jobHost`. */
   z.object({
     kind: z.literal('job'),
     host: Host,

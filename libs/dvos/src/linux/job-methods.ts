@@ -1,6 +1,6 @@
 /** The job queue for the API. */
 
-import { msg, reviveMessage } from '@drvs/contracts';
+import { msg, reviveMessage, type ServiceMethods } from '@drvs/contracts';
 import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import { maySeePerson } from '../supervisor/people/visibility.js';
 import type { Parts } from '../supervisor/primary/parts.js';
@@ -8,7 +8,7 @@ import { scriptOf, submitJob, submitLike } from './job-submission.js';
 import { totalChargesOf } from './jobs/accounting/budgets.js';
 import { jobReport } from './jobs/accounting/job-report.js';
 import { dailyUsageOf, type UsageMeter } from './jobs/accounting/usage-meter.js';
-import type { JobActor } from './jobs/commands/job-actor.js';
+import { actorOf } from './jobs/commands/job-actor.js';
 import { changeJobs, controlJobs } from './jobs/commands/job-control.js';
 import { requireOwnJobs } from './jobs/commands/job-rights.js';
 import { jobFilterFor } from './jobs/commands/job-visibility.js';
@@ -32,15 +32,9 @@ const MAX_UNFIT_JOBS = 100;
 
 type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps & { meter: UsageMeter; borrowing: Borrowing };
 
-const actorOf = (request: { user?: string }): JobActor => ({
-  user: request.user ?? '',
-  manages: askerOf(request)?.access === 'manage',
-  mayCoordinate: askerOf(request)?.access === 'use' && !askerOf(request)!.isLimited,
-});
-
 export function jobMethods(
   deps: JobMethodDeps,
-): Omit<OptionalMethods['slurmJobs'], keyof QueueBackupMethods> {
+): Omit<OptionalMethods['slurmJobs'], keyof QueueBackupMethods | keyof typeof ServiceMethods> {
   const { jobs, people } = deps;
   const { table } = jobs;
   const visibleTo = (request: unknown): ((job: Job) => boolean) => {

@@ -107,7 +107,8 @@ async function submit(
   return deps.jobs.submit(request, signal);
 }
 
-function invocationOf(
+/** As if `sbatch` ran in the person's home. */
+export function invocationOf(
   { launcher, files, people }: SubmitDeps,
   {
     script,

@@ -39,6 +39,7 @@ import { queueRun } from './jobs/running/queued-run.js';
 import { Runs } from './jobs/running/runs.js';
 import { ruleOfTask, suspendedRulesOf, whyExcluded } from './jobs/scheduling/node-rules.js';
 import { Scheduling } from './jobs/scheduling/scheduling.js';
+import { serviceHostsOf } from './jobs/services/service-access.js';
 import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
 import { Migrations } from './migration/migrations.js';
@@ -47,6 +48,7 @@ import { Suspension } from './migration/suspension.js';
 import { Turns } from './migration/turns.js';
 import { ProjectFolders } from './projects/project-folders.js';
 import { queueBackupMethods } from './queue-backup.js';
+import { serviceMethods } from './service-methods.js';
 import { PartitionLoads } from './slurm/partition-load.js';
 import { SlurmRequests } from './slurm/requests.js';
 import { jobHostsOf } from './slurm/ssh.js';
@@ -106,6 +108,7 @@ export class LinuxPrimary implements Primary {
           return nodeRule ? { ...row, nodeRule } : row;
         }),
       jobHosts: jobHostsOf(() => withJobs),
+      serviceHosts: serviceHostsOf(() => withJobs),
       cancelJobOf: ({ record }, detail) => {
         const job = jobTable.find(record.job ?? 0);
         if (job) this.runs.stop(job, 'CANCELLED', detail);
@@ -193,6 +196,7 @@ export class LinuxPrimary implements Primary {
       ...queueBackupMethods(jobTable, people, restoredAccountOf),
       ...accountMethods(parts, hasJobs, (from, to) => jobTable.renamePerson(from, to)),
       ...jobMethods(withJobs),
+      ...serviceMethods(withJobs),
       'account.listFolders': async (params) => (await folders?.list(askerOf(params))) ?? [],
       async 'archive.beginImport'(params, context) {
         return { ...(await archives['archive.beginImport'](params, context)), takesQueue: true };

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { OptionalMethods } from '../driver/methods.js';
 import { unless } from '../supervisor/files/directory.js';
 import type { People } from '../supervisor/people/people.js';
+import { StoredCrontab } from './jobs/cron/crontab-store.js';
 import { setDetail } from './jobs/records/job-detail.js';
 import { Payload } from './jobs/records/job-payloads.js';
 import { countOf, hasEnded, holdForOwner, Job, Submission } from './jobs/records/job-record.js';
@@ -14,7 +15,12 @@ import { Dependencies } from './jobs/scheduling/dependencies.js';
 const PAGE_LENGTH = 512 * 1_024;
 const PAGE_SUBMISSIONS = 200;
 
-const Saved = z.object({ submission: Submission, jobs: z.array(Job), payload: Payload });
+const Saved = z.object({
+  submission: Submission,
+  jobs: z.array(Job),
+  payload: Payload,
+  crontab: StoredCrontab.optional(),
+});
 type Saved = z.infer<typeof Saved>;
 const Page = z.object({ lastId: z.int(), submissions: z.array(Saved) });
 
@@ -50,7 +56,8 @@ export function queueBackupMethods(
       let held = 0;
       for (const saved of submissions) {
         const submission = withLocalOwner(saved.submission);
-        if (submission && !isIdTaken(table, saved)) held += await restore(table, { ...saved, submission });
+        if (submission && !isIdTaken(table, saved) && !isServiceReplaced(table, saved))
+          held += await restore(table, { ...saved, submission });
       }
       return { held };
     },
@@ -61,13 +68,13 @@ export function queueBackupMethods(
 export const isRestored = ({ isHeld, adminHold, detailCode }: Job): boolean =>
   (adminHold?.coversUserHold ?? isHeld) === true && detailCode === 'restored';
 
-/** Only batch jobs: the others belong to a command that waits for them. */
+/** Only batch jobs and services: the others belong to a command that waits for them. */
 async function exportPage(
   table: JobTable,
   after: number,
 ): Promise<{ submissions: Saved[]; lost: number[]; next?: number }> {
-  const left = [...new Set(table.active().map((job) => table.submissionOf(job)))]
-    .filter(({ id, kind }) => id > after && kind === 'batch')
+  const left = [...new Set([...table.active(), ...table.services()].map((job) => table.submissionOf(job)))]
+    .filter(({ id, kind, service }) => id > after && (kind === 'batch' || (service && !service.isRemoved)))
     .sort((a, b) => a.id - b.id);
   const dependencies = new Dependencies(table);
   const submissions: Saved[] = [];
@@ -82,7 +89,8 @@ async function exportPage(
       lost.push(submission.id);
       continue;
     }
-    const saved = { submission: { ...submission, requestKey: undefined }, jobs, payload };
+    const crontab = table.crontabs.lists(submission) ? table.crontabs.of(submission.user) : undefined;
+    const saved = { submission: { ...submission, requestKey: undefined }, jobs, payload, crontab };
     length += JSON.stringify(saved).length;
     if (submissions.push(saved) === PAGE_SUBMISSIONS || length >= PAGE_LENGTH)
       return { submissions, lost, next: submission.id };
@@ -100,8 +108,20 @@ const isIdTaken = (table: JobTable, { submission, jobs }: Saved): boolean =>
     (job) => job.submission !== submission.id || table.submissionOf(job).at !== submission.at,
   );
 
+/** A service that was removed since the backup stays removed, and one that has taken its name stays too. */
+function isServiceReplaced(table: JobTable, { submission: { id, service } }: Saved): boolean {
+  const [named, own] = [service && table.serviceNamed(service.name), table.find(id)];
+  return (
+    service !== undefined && (named !== own || (own && table.submissionOf(own).service?.isRemoved) === true)
+  );
+}
+
 /** Merges a submission into the table, which may know a later state of it. @returns how many of its jobs are held */
-async function restore(table: JobTable, { submission, jobs, payload }: Saved): Promise<number> {
+async function restore(table: JobTable, { submission, jobs, payload, crontab }: Saved): Promise<number> {
+  // A person's present crontab stays, and the jobs of an earlier one are left out.
+  if (crontab && !table.crontabs.of(submission.user))
+    await table.crontabs.save({ ...crontab, user: submission.user });
+  if (submission.cron && !table.crontabs.lists(submission)) return 0;
   await table.payloads.write(submission.id, payload);
   const present = byElement(table.membersOf(submission.id));
   const added =

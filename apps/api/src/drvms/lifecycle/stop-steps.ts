@@ -15,6 +15,7 @@ import { noteSuspended } from '../repositories/environment-departures.js';
 import { recordDeletion } from '../repositories/tombstones.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { warningsDuring } from './event-warnings.js';
+import { shutDownServices } from './service-stop.js';
 import { AWAY_GRACE_MS, ids, SliceJobs, STOP_GRACE_MS } from './slice-jobs.js';
 import { saveWithinMs } from './suspension.js';
 
@@ -33,6 +34,7 @@ export class StopSteps {
   ) {}
 
   async stop(context: OperationContext, slice: PlannedSlice, options: NodeJobOptions): Promise<StepOutcome> {
+    await shutDownServices(this.links, await this.slices.drvm(context.drvmId), options.signal);
     await this.runs.beforeStop(context.drvmId);
     await this.jobs.beforeStop(context.drvmId);
     const params = { ...ids(context), graceMs: STOP_GRACE_MS };

@@ -7,7 +7,15 @@ import {
   type ServerResponse,
 } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
-import { type Application, ApplicationName, builtInApplication, DrvsError, msg } from '@drvs/contracts';
+import {
+  type Application,
+  ApplicationName,
+  builtInApplication,
+  DrvsError,
+  msg,
+  type StreamTarget,
+  serviceJobOf,
+} from '@drvs/contracts';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import { isNavigation } from '../../platform/http/browser-requests.js';
 import { suspendedError } from '../../platform/resources/suspended-error.js';
@@ -146,7 +154,7 @@ export class ApplicationVisit {
     } else link.noteActivity();
     if (isNavigation(request) && typeof name === 'string') {
       await link.wake();
-      await this.#start(name);
+      if (serviceJobOf(name) === undefined) await this.#start(name);
     }
     return isPoll;
   }
@@ -172,14 +180,15 @@ export class ApplicationVisit {
   }
 
   #connect(): DrvmStream {
-    const { link, name } = this;
-    return new DrvmStream(
-      link,
-      typeof name === 'number'
-        ? { kind: 'port', port: name, user: link.user }
-        : { kind: 'application', name, user: link.user },
-    );
+    return new DrvmStream(this.link, targetOf(this.name, this.link.user));
   }
+}
+
+/** @param name of an application or a service, or a port */
+export function targetOf(name: string | number, user: string): StreamTarget {
+  if (typeof name === 'number') return { kind: 'port', port: name, user };
+  const job = serviceJobOf(name);
+  return job === undefined ? { kind: 'application', name, user } : { kind: 'service', job, user };
 }
 
 function explain(cause: unknown): never {

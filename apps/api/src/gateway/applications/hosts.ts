@@ -1,7 +1,7 @@
 import type { ApplicationsUrl } from '../../platform/config/applications-url.js';
 
 export const TICKET_PATH = '/.drvs/enter';
-const LABEL = /^[a-z0-9]+-[0-9a-f]{32}$/;
+const LABEL = /^([a-z0-9]+|service-\d+)-[0-9a-f]{32}$/;
 
 /** Whether a `Host` belongs to applications. The API and the portal never respond there. */
 export function isApplicationHost(setting: ApplicationsUrl | undefined, host = ''): boolean {

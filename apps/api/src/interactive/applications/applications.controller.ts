@@ -53,7 +53,7 @@ export class ApplicationsController {
 
   @Post('applications/:application')
   @Endpoint({
-    summary: 'Get a link to an application or a port; repeat until it is ready',
+    summary: 'Get a link to an application, a service or a port; repeat until it is ready',
     problems: START_PROBLEMS,
     response: StartProgressView,
   })

@@ -16,6 +16,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { submitterIdOf } from '../../drvms/access/person.js';
 import { onDrvm } from '../../drvms/model/drvm-view.js';
+import { targetOf } from '../../gateway/applications/application-visit.js';
 import { TICKET_PATH } from '../../gateway/applications/hosts.js';
 import { DrvmLink } from '../../gateway/drvm-link.js';
 import { DrvmStream } from '../../gateway/drvm-stream.js';
@@ -95,9 +96,13 @@ export class ApplicationsService {
   ): Promise<StartProgressView> {
     const use = await this.uses.open(actor, reference);
     const link = new DrvmLink(use, new AbortController().signal);
-    const name = portOrName(application);
-    const definition = typeof name === 'string' ? await this.#definitionOf(use, name) : undefined;
-    if (job) this.#requireQueue(use, name);
+    const target = targetOf(portOrName(application), use.user);
+    const definition = target.kind === 'application' ? await this.#definitionOf(use, target.name) : undefined;
+    if (job || target.kind === 'service') requireFeature(use.row.dvos, 'slurmJobs');
+    if (job && target.kind !== 'application')
+      throw new DrvsError('InvalidInput', 'a port cannot be started as a job', {
+        hint: 'Submit your server with sbatch, and then open its port.',
+      });
     const { id: drvmId, tenantId } = use.row;
     const { origin, host } = await this.database.system((tx) =>
       originOf(tx, this.config.applicationsUrl, this.#entranceFor(portalUrl), drvmId, application),
@@ -105,10 +110,9 @@ export class ApplicationsService {
     const progress = await use.advanceStart();
     if (progress.state !== 'ready') return progress;
     link.noteActivity();
-    if (typeof name === 'number')
-      (await DrvmStream.open(link, { kind: 'port', port: name, user: link.user })).destroy();
+    if (target.kind !== 'application') (await DrvmStream.open(link, target)).destroy();
     else {
-      const { state, queued } = await this.#start(use, link, { name, definition, job });
+      const { state, queued } = await this.#start(use, link, { name: target.name, definition, job });
       if (queued) return { ...progress, state: 'waiting', ...queued };
       progress.state = state;
     }
@@ -139,14 +143,6 @@ export class ApplicationsService {
     throw new DrvsError('NotFound', msg`there is no application ${name.slice(0, 64)}`, {
       hint: msg`Give one of ${names.join(', ')}, or a port.`,
     });
-  }
-
-  #requireQueue({ row }: DrvmUse, name: string | number): void {
-    requireFeature(row.dvos, 'slurmJobs');
-    if (typeof name === 'number')
-      throw new DrvsError('InvalidInput', 'a port cannot be started as a job', {
-        hint: 'Submit your server with sbatch, and then open its port.',
-      });
   }
 
   async #start(

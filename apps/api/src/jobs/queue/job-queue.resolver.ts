@@ -30,7 +30,7 @@ import { JobOutputQuery, JobQueueService } from './job-queue.service.js';
 const Job = objectType('Job', JobRow);
 const JobConnection = connectionOf(Job);
 const JobQueueConnection = connectionOf(objectType('JobQueue', JobQueueView, { error: 'ErrorSummary' }));
-const JobOutputObject = objectType('JobOutput', JobOutput);
+export const JobOutputObject = objectType('JobOutput', JobOutput);
 const JobReportObject = objectType('JobReport', JobReport, {
   wait: 'JobWait',
   free: 'JobFreeRoom',

@@ -39,7 +39,7 @@ export class JobQueueService {
 
   async list(actor: Actor, drvm: string, { cursor, limit, ...filter }: JobQuery): Promise<Page<JobRow>> {
     const params = { ...filter, before: decodeCursor(cursor, z.coerce.number().int()), limit: limit + 1 };
-    const { result } = await this.primary.call(await this.#toRead(actor, drvm), 'job.list', params);
+    const { result } = await this.primary.call(await this.toRead(actor, drvm), 'job.list', params);
     return pageOf(
       result,
       limit,
@@ -49,26 +49,26 @@ export class JobQueueService {
   }
 
   async show(actor: Actor, drvm: string, job: string): Promise<JobRow> {
-    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.show', { job })).result;
+    return (await this.primary.call(await this.toRead(actor, drvm), 'job.show', { job })).result;
   }
 
   async report(actor: Actor, drvm: string, job: string): Promise<JobReport> {
-    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.report', { job })).result;
+    return (await this.primary.call(await this.toRead(actor, drvm), 'job.report', { job })).result;
   }
 
   async script(actor: Actor, drvm: string, job: string): Promise<JobScript> {
     requirePermission(actor, 'file:read');
-    const found = await this.#toRead(actor, drvm);
+    const found = await this.toRead(actor, drvm);
     return (await this.primary.call(found, 'job.script', { job, user: personOf(actor) })).result;
   }
 
   async output(actor: Actor, drvm: string, job: string, { stream }: JobOutputQuery): Promise<JobOutput> {
     requirePermission(actor, 'file:read');
-    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.output', { job, stream })).result;
+    return (await this.primary.call(await this.toRead(actor, drvm), 'job.output', { job, stream })).result;
   }
 
   async usage(actor: Actor, drvm: string): Promise<JobUsage[]> {
-    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.usage', {})).result;
+    return (await this.primary.call(await this.toRead(actor, drvm), 'job.usage', {})).result;
   }
 
   async submit(
@@ -77,7 +77,7 @@ export class JobQueueService {
     { requestKey = randomUUID(), like, ...request }: SubmitJob,
     signal?: AbortSignal,
   ): Promise<JobRow> {
-    const found = await this.#toChange(actor, drvm);
+    const found = await this.toChange(actor, drvm);
     const params = { ...request, requestKey, user: personOf(actor), personId: submitterIdOf(actor) };
     const send = async (options: RpcCallOptions): Promise<JobRow> => {
       const reply =
@@ -106,7 +106,7 @@ export class JobQueueService {
   }
 
   async control(actor: Actor, drvm: string, job: string, action: JobAction): Promise<JobRow> {
-    const found = await this.#toChange(actor, drvm);
+    const found = await this.toChange(actor, drvm);
     const control = async (): Promise<JobRow> =>
       (await this.primary.call(found, 'job.control', { job, action, user: personOf(actor) })).result;
     return this.audit.around(actor, `job.${action}`, onDrvm(found), { job }, control, ({ state }) => ({
@@ -115,13 +115,13 @@ export class JobQueueService {
     }));
   }
 
-  async #toRead(actor: Actor, drvm: string): Promise<DrvmRow> {
+  async toRead(actor: Actor, drvm: string): Promise<DrvmRow> {
     const found = await this.primary.authorize(actor, drvm, 'view');
     requireFeature(found.dvos, 'slurmJobs');
     return found;
   }
 
-  async #toChange(actor: Actor, drvm: string): Promise<DrvmRow> {
+  async toChange(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'process:write');
     const found = await this.primary.use(actor, drvm);
     requireFeature(found.dvos, 'slurmJobs');

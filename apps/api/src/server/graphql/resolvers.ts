@@ -47,6 +47,7 @@ import { JobLoansResolver } from '../../jobs/loans/job-loans.resolver.js';
 import { ProjectsResolver } from '../../jobs/projects/projects.resolver.js';
 import { JobQueueResolver } from '../../jobs/queue/job-queue.resolver.js';
 import { ReservationsResolver } from '../../jobs/reservations/reservations.resolver.js';
+import { ServicesResolver } from '../../jobs/services/services.resolver.js';
 import { AlertsResolver } from '../../monitoring/alerts/alerts.resolver.js';
 import { ClusterMapResolver } from '../../monitoring/cluster-map/cluster-map.resolver.js';
 import { DiagnosisResolver } from '../../monitoring/diagnosis/diagnosis.resolver.js';
@@ -133,6 +134,7 @@ export const RESOLVERS = [
   JobHistoryResolver,
   QueueImportResolver,
   ReservationsResolver,
+  ServicesResolver,
   JobLoansResolver,
   GuestsResolver,
   RefreshResolver,

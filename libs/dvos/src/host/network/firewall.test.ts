@@ -39,9 +39,11 @@ describeAsRoot('with personal accounts', () => {
     expect(totals).toBe('500\n819\n1319\n');
   }, 60_000);
 
-  test('changes of owners give the same firewall as all 2,000 owners at once', async () => {
+  test('changes of owners and clients give the same firewall as all 2,000 owners at once', async () => {
     const before = Array.from({ length: 2_000 }, (_, slot) => ({ slot, uid: 2_000 + (slot % 500) }));
-    const after = [{ slot: 0, uid: 2_007 }, ...before.slice(2), { slot: 3_000, uid: 2_001 }];
+    before[0].clientUids = [2_000, 2_007, 2_008, 2_009];
+    const service = { slot: 0, uid: 2_007, clientUids: [2_000, 2_007, 2_009] };
+    const after = [service, ...before.slice(2), { slot: 3_000, uid: 2_001 }];
     const script = '"$0" --file -; [ -z "$1" ] || "$0" "$1"; "$0" list table ip people';
     const nft = await program('nft');
     const elementsOf = (input, changes) =>

@@ -238,16 +238,29 @@ table ip shares {
 interface OwnedSlot {
   slot: number;
   uid?: number;
+  /** The other people who may connect to it. */
+  clientUids?: readonly number[];
 }
 
+/** The elements of the set `tasks` that admit other people than a task's own. */
+const clientElementsOf = (tasks: readonly OwnedSlot[]): Set<string> =>
+  new Set(
+    tasks.flatMap(({ slot, uid, clientUids = [] }) =>
+      clientUids.flatMap((client) => (client === uid ? [] : `${taskAddress(slot)} . ${client}`)),
+    ),
+  );
+
 /**
- * Lets only the tasks of one person connect to each other. Only the first packet of a TCP connection is checked, so no
+ * Lets a task connect only to those of its person, and to the services that are shared with them. Only the first packet of a TCP connection is checked, so no
  * update disturbs an open one. A task that is not listed yet is not refused: its packets are dropped, and sent again.
  * Linux 6.1 cannot use a map as a set, so the addresses stand in both.
  */
 export function peopleRules(tasks: readonly OwnedSlot[]): string {
-  const elements = (text: (address: string, uid: number) => string): string => {
-    const all = tasks.flatMap(({ slot, uid }) => (uid === undefined ? [] : text(taskAddress(slot), uid)));
+  const elements = (text: (address: string, uid: number) => string, more: Iterable<string> = []): string => {
+    const all = [
+      ...tasks.flatMap(({ slot, uid }) => (uid === undefined ? [] : text(taskAddress(slot), uid))),
+      ...more,
+    ];
     return all.length > 0 ? `elements = { ${all.join(', ')} }` : '';
   };
   return `
@@ -264,7 +277,7 @@ table ip people {
   }
   set tasks {
     type ipv4_addr . mark
-    ${elements((address, uid) => `${address} . ${uid}`)}
+    ${elements((address, uid) => `${address} . ${uid}`, clientElementsOf(tasks))}
   }
   chain forward {
     type filter hook forward priority filter - 2
@@ -281,7 +294,7 @@ table ip people {
 `;
 }
 
-/** The commands that turn `peopleRules(before)` into `peopleRules(after)`. Empty if no address has changed its owner. */
+/** The commands that turn `peopleRules(before)` into `peopleRules(after)`. Empty if no address has changed its owner or its clients. */
 export function peopleChanges(before: readonly OwnedSlot[], after: readonly OwnedSlot[]): string {
   const commands = (
     verb: 'add' | 'delete',
@@ -299,5 +312,13 @@ export function peopleChanges(before: readonly OwnedSlot[], after: readonly Owne
     };
     return [command('owner', verb === 'add' ? ':' : undefined), command('listed'), command('tasks', '.')];
   };
-  return [...commands('delete', before, after), ...commands('add', after, before)].join('');
+  const [oldClients, newClients] = [clientElementsOf(before), clientElementsOf(after)];
+  const ofClients = (verb: 'add' | 'delete', elements: Set<string>): string =>
+    elements.size > 0 ? `${verb} element ip people tasks { ${[...elements].join(', ')} }\n` : '';
+  return [
+    ofClients('delete', oldClients.difference(newClients)),
+    ...commands('delete', before, after),
+    ...commands('add', after, before),
+    ofClients('add', newClients.difference(oldClients)),
+  ].join('');
 }

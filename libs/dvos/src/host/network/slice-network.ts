@@ -92,6 +92,7 @@ interface RoutedTask {
   slot: number;
   index: number;
   uid?: number;
+  clientUids?: readonly number[];
 }
 
 export interface SliceNetworkOptions {

@@ -1,7 +1,7 @@
 /** The agent's copy of the primary's routes (supervisor/primary/routes.ts). An agent that has restarted gets them all again. */
 import type { PeerParams, PeerResult } from '../../supervisor/slice/protocol.js';
 import type { SliceResources } from './slice-resources.js';
-import { nameTasks } from './task-names.js';
+import { nameServices, nameTasks } from './task-names.js';
 
 type Routes = PeerParams<'slice.route'>;
 type HeldRoutes = PeerResult<'slice.route'>;
@@ -27,7 +27,9 @@ export class RouteTable {
     this.#version = version;
     for (const task of tasks) this.#bySlot.set(task.slot, task);
     nameTasks(this.slice.folder.hosts, tasks);
-    await this.slice.network.route([...this.#bySlot.values()]);
+    const all = [...this.#bySlot.values()];
+    nameServices(this.slice.folder.hosts, all);
+    await this.slice.network.route(all);
     return { version };
   }
 }

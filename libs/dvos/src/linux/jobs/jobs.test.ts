@@ -1616,3 +1616,214 @@ test('only the stopped job of the person who filled the disk uses up its time, a
   await reaches(waiting, 'RUNNING');
   expect([cause, other].map((job) => rowOf(job).state)).toEqual(['TIMEOUT', 'STOPPED']);
 });
+
+describe('a service', () => {
+  const as = (user) => ({
+    asker: { id: `id-${user}`, name: user, access: user === 'carla' ? 'manage' : 'use' },
+  });
+  const call = async (method, params = {}, user = 'ana') =>
+    primary.methods[method]({ ...params, user, ...as(user) }, {});
+  const control = (action, user?) => call('service.control', { name: 'web', action }, user);
+  const shown = async (user?) => (await call('service.list', {}, user))[0];
+  const current = (): Job => primary.jobs.table.serviceNamed('web')!;
+  const runsAgain = (restarts) =>
+    until(
+      () =>
+        current().restarts === restarts && current().state === 'RUNNING' && !primary.jobs.isBusy(current()),
+    );
+  async function add(more = {}, user?): Promise<Job> {
+    await call('service.add', { service: { name: 'web', command: ['httpd'], memoryMiB: 64, ...more } }, user);
+    await reaches(current(), 'RUNNING');
+    return current();
+  }
+
+  beforeEach(async () => {
+    await reopen({ accounts: 'personal' });
+  });
+
+  test('that crashes at once waits twice as long each time, up to five minutes, and keeps five logs', async () => {
+    jest.spyOn(Date, 'now').mockReturnValue(Date.now());
+    const job = await add();
+    exit(job, 1);
+    await runsAgain(1);
+    const pauses = [];
+    for (let restarts = 2; restarts <= 12; restarts++) {
+      exit(job, 3);
+      await reaches(job, 'PENDING');
+      pauses.push((job.notBefore - Date.now()) / 1_000);
+      expect(await shown()).toMatchObject({ state: 'crashed', detail: 'it exited with code 3', restarts });
+      job.notBefore = Date.now();
+      primary.jobs.wake();
+      await runsAgain(restarts);
+    }
+    expect(pauses).toEqual([1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
+    expect((await call('job.output', { job: '1' })).text.match(/ended at .*: exit code 3/g)).toHaveLength(5);
+    await skipMinutes(2);
+    exit(job, 0);
+    await runsAgain(13);
+  });
+
+  test('keeps its room on a full queue, but not beyond the longest time limit', async () => {
+    await reopen({ queue: { defaultMinutes: 1, maxMinutes: 10 } });
+    const job = await add({ cpus: 2 });
+    expect(job.limitSeconds).toBe(600);
+    const other = await submit(2, { user: 'beto' });
+    await skipMinutes(6);
+    exit(job, 1);
+    await runsAgain(1);
+    await skipMinutes(6);
+    exit(job, 1);
+    await reaches(other, 'RUNNING');
+    expect(await shown()).toMatchObject({ state: 'waiting' });
+  });
+
+  test('that was killed starts again only when its node has removed it', async () => {
+    const job = await add();
+    const { places, tasks } = primary.system.parts;
+    jest.spyOn(console, 'error').mockImplementation(() => {});
+    const removal = jest.spyOn(places, 'removeTask').mockRejectedValue(new Error('the node is cut off'));
+    tasks.abort(headOf(job), 'it did not end');
+    await until(() => removal.mock.calls.length >= 3);
+    expect([job.state, started.length]).toEqual(['COMPLETING', 1]);
+    removal.mockRestore();
+    await runsAgain(1);
+  });
+
+  test('starts again after a stop and start of its DRVM, and not in between', async () => {
+    const job = await add();
+    const signal = jest.spyOn(headOf(job).session, 'signal');
+    expect(await call('service.shutDown')).toEqual({ left: 1 });
+    expect(signal).toHaveBeenCalledWith(15, 'all');
+    exit(job, 0);
+    await reaches(job, 'PENDING');
+    primary.scheduling.run();
+    expect([job.state, await call('service.shutDown')]).toEqual(['PENDING', { left: 0 }]);
+    await reopen();
+    await runsAgain(1);
+  });
+
+  test('stays stopped, also if it has just crashed, and keeps its name until it is removed and gone', async () => {
+    const job = await add();
+    await expect(control('stop', 'beto')).rejects.toThrow('belongs to ana');
+    primary.runs.stop(job, undefined);
+    await control('stop');
+    exit(job, 1);
+    await reaches(job, 'CANCELLED');
+    await reopen();
+    expect(await shown()).toMatchObject({ state: 'stopped' });
+    await control('restart');
+    await runsAgain(1);
+    await control('remove');
+    await expect(add({}, 'beto')).rejects.toMatchObject({ code: 'AlreadyExists' });
+    exit(current(), 0);
+    await until(() => current() === undefined);
+    await expect(slurm('ana', 'scontrol requeue 1')).rejects.toThrow('can be requeued');
+    expect((await add({}, 'beto')).id).toBe(2);
+  });
+
+  test('admits its owner and the present members of its project, and no namesake of that project', async () => {
+    const project = (id, ...names) => [
+      { id, name: 'optics', members: names.map((name) => ({ id: `id-${name}`, name })) },
+    ];
+    linux.projects = project('first', 'ana', 'beto');
+    await expect(add({ sharedWith: 'optics' }, 'carla')).rejects.toThrow('you are in no project optics');
+    await add({ sharedWith: 'optics', port: 80 });
+    const admitted = () =>
+      ['ana', 'beto', 'carla'].filter((name) => primary.system.parts.serviceHosts.serverAt(name, 'web'));
+    expect(admitted()).toEqual(['ana', 'beto']);
+    expect([(await shown('beto')).application, (await shown('carla')).application]).toEqual([
+      'service-1',
+      null,
+    ]);
+    linux.projects = project('first', 'carla');
+    expect(admitted()).toEqual(['ana', 'carla']);
+    linux.projects = project('second', 'beto', 'carla');
+    expect(admitted()).toEqual(['ana']);
+  });
+
+  test('ends when its owner loses access', async () => {
+    const job = await add();
+    linux.formerUsers = [{ id: 'id-ana', name: 'ana' }];
+    await until(() => job.state === 'COMPLETING');
+    exit(job, 0);
+    await reaches(job, 'CANCELLED');
+  });
+
+  test('is in a backup like a crontab, and a restore holds both', async () => {
+    await reopen({ accounts: undefined });
+    await add();
+    await call('crontab.write', { text: '@daily true\n' });
+    const { body } = await call('job.export', { after: 0 });
+    await primary.handOver(5_000);
+    rmSync(path, { recursive: true });
+    path = mkdtempSync(`${tmpdir()}/drvs-jobs-`);
+    await openPrimary();
+    expect(await primary.methods['job.import']({}, { body })).toEqual({ held: 2 });
+    expect(await call('crontab.read')).toMatchObject({ text: '@daily true\n' });
+    expect(await shown()).toMatchObject({ state: 'waiting', reason: 'JobHeldUser' });
+    await control('restart');
+    await reaches(current(), 'RUNNING');
+  });
+});
+
+describe('a crontab', () => {
+  const write = (text) => primary.methods['crontab.write']({ user: 'ana', text }, {});
+  const read = () => primary.methods['crontab.read']({ user: 'ana' }).text;
+  const ids = () => primary.jobs.table.active().map(({ id }) => id);
+  const jobOf = (id): Job => primary.jobs.table.find(id)!;
+
+  // Each test begins at the start of a minute.
+  beforeEach(() => skipMinutes(1 - (Date.now() % 60_000) / 60_000 + 0.01));
+
+  test('has one job for each entry, which waits for its next time after each run', async () => {
+    await write('#SCRON -J sync --mem=20\r\n* * * * * ./sync.sh --all\r\n');
+    const job = jobOf(1);
+    expect(await slurm('ana', 'squeue -h -o %i,%j,%T,%r,%m')).toBe('1,sync,PENDING,BeginTime,20M');
+    await skipMinutes(1);
+    await reaches(job, 'RUNNING');
+    await skipMinutes(3);
+    expect(started).toHaveLength(1);
+    exit(job, 2);
+    await reaches(job, 'PENDING');
+    const next = job.notBefore;
+    expect([next % 60_000, next > Date.now(), job.restarts]).toEqual([0, true, undefined]);
+    expect(job.detail).toMatch(/ended as FAILED, with exit code 2$/);
+    await slurm('ana', 'scontrol requeue 1');
+    expect(job.notBefore).toBe(next + 60_000);
+    await expect(slurm('ana', 'scontrol update JobId=1 Name=x')).rejects.toThrow(
+      'Cannot modify scrontab jobs',
+    );
+  });
+
+  test('shows a cancelled entry as disabled, also under a new primary', async () => {
+    await write('#SCRON -t 5\n# nightly\n@daily a\n@weekly b');
+    await slurm('ana', 'scancel 1');
+    await reopen();
+    expect(read()).toBe('#DISABLED: #SCRON -t 5\n# nightly\n#DISABLED: @daily a\n@weekly b\n');
+    await write('');
+    await until(() => ids().length === 0);
+    expect(read()).toBeNull();
+  });
+
+  test('lets a running job of the former one finish, without overlap or recurrence', async () => {
+    await write('* * * * * slow\n');
+    await skipMinutes(1);
+    await reaches(jobOf(1), 'RUNNING');
+    await write('# edited\n* * * * * slow\n');
+    await skipMinutes(1);
+    await waits(jobOf(2), 'Dependency');
+    exit(jobOf(1), 0);
+    await reaches(jobOf(2), 'RUNNING');
+    expect(jobOf(1).state).toBe('COMPLETED');
+  });
+
+  test('is replaced completely or not at all, within the limit on queued jobs', async () => {
+    await reopen({ queue: { maxQueued: 2 } });
+    await write('@daily a\n@daily b\n');
+    await write('@daily c\n@daily d\n');
+    await expect(write('@daily e\n#SCRON -c 99\n@daily f\n')).rejects.toThrow('line 3 of the crontab');
+    await expect(write('#SCRON -a 1-2\n@daily g\n')).rejects.toThrow('cannot have --array');
+    await until(() => String(ids()) === '3,4');
+    expect(read()).toBe('@daily c\n@daily d\n');
+  });
+});

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
-import { KeyedQueue } from '@drvs/drvmm-core/async';
+import { Deadline, KeyedQueue } from '@drvs/drvmm-core/async';
 import type { NodeAmounts } from '@drvs/policy';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -16,7 +16,7 @@ import { Shares } from './accounting/shares.js';
 import { CommandPacer } from './commands/command-pacer.js';
 import { HistoryClient } from './history/history-client.js';
 import type { Payload } from './records/job-payloads.js';
-import { countOf, type Job, partitionNamesOf, qosOf } from './records/job-record.js';
+import { countOf, type Job, partitionNamesOf, qosOf, type Submission } from './records/job-record.js';
 import type { JobTable } from './records/job-table.js';
 import { requireReservation } from './reservations/reservation-access.js';
 import { MailRate } from './running/mail-rate.js';
@@ -62,6 +62,8 @@ export class Jobs {
   isContended = false;
   /** As of the last pass: the unused room of the reservations that are active or about to be. No move may take it. */
   reservedRooms: NodeAmounts[] = [];
+  /** No service starts before it has passed, since the DRVM is about to stop. */
+  servicePause = new Deadline(0);
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
   readonly #busy = new Set<Job>();
   readonly #byKey = new KeyedQueue();
@@ -125,12 +127,13 @@ export class Jobs {
   requireQueueable(submission: Applicant, count: number, moved: readonly Job[] = []): void {
     const { table } = this;
     const policy = policyOf(this.deps);
+    // The jobs of a new crontab replace those of the former one.
+    const isBeside = ({ user, cron }: Submission): boolean =>
+      user === submission.user && !(cron && submission.cron && cron.key !== submission.cron.key);
     const queued = (isCounted: (job: Job) => boolean) => (): number =>
       table
         .active()
-        .filter(
-          (job) => table.submissionOf(job).user === submission.user && !moved.includes(job) && isCounted(job),
-        )
+        .filter((job) => isBeside(table.submissionOf(job)) && !moved.includes(job) && isCounted(job))
         .reduce((sum, job) => sum + countOf(job), count);
     const qos = qosOf(submission);
     if (moved.length === 0)

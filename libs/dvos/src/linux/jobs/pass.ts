@@ -18,7 +18,7 @@ interface Preparation {
   readonly views: PreparedViews;
 }
 
-type PassDeps = JobDeps<'acceptsWork' | 'signal' | 'spec' | 'table'> & {
+type PassDeps = JobDeps<'acceptsWork' | 'nodes' | 'signal' | 'spec' | 'table'> & {
   runs: Runs;
   callers: Callers;
   meter: UsageMeter;
@@ -42,6 +42,7 @@ export async function runPass(deps: PassDeps): Promise<void> {
   await forEachBatch(deps.table.alive(), (tasks) => acceptsWork() && runs.killOrphans(tasks), signal);
   if (!acceptsWork()) return;
   callers.check();
+  deps.nodes.routeServices();
   meter.countOutside();
   if (isCounting) meter.save();
   const prepared = active.length > BATCH_SIZE ? await prepareInTurns(deps) : undefined;

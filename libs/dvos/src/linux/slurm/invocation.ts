@@ -8,7 +8,7 @@ import type { Runs } from '../jobs/running/runs.js';
 import type { Scheduling } from '../jobs/scheduling/scheduling.js';
 
 export type SlurmDeps = Parts<
-  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay' | 'people'
+  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay' | 'people' | 'files'
 > &
   UsageDeps & {
     jobs: Jobs;

@@ -20,6 +20,7 @@ import { sacctmgr } from './sacctmgr.js';
 import { awaitJob, sbatch } from './sbatch.js';
 import { scancel } from './scancel.js';
 import { scontrol } from './scontrol.js';
+import { scrontab } from './scrontab.js';
 import { seff } from './seff.js';
 import { sinfo } from './sinfo.js';
 import { squeue } from './squeue.js';
@@ -40,6 +41,7 @@ const COMMANDS = new Map<string, SlurmCommand>(
     sbatch,
     scancel,
     scontrol,
+    scrontab,
     seff,
     sinfo,
     sprio,

@@ -14,7 +14,7 @@ const FILTERS =
   'user|u= me states|state|t= name|jobname|n= partition|p= qos|q= account|A= reservation|R= nodelist|w=';
 const READER = new OptionReader(
   'scancel [OPTION...] [JOB[_INDEX][.STEP]...]',
-  `${FILTERS} signal|s= batch|b full|f quiet|Q clusters|cluster|M=`,
+  `${FILTERS} signal|s= batch|b cron|c full|f quiet|Q clusters|cluster|M=`,
   {
     refused: 'interactive|i wckey= hurry|H',
   },

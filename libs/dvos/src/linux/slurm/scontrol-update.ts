@@ -62,6 +62,8 @@ export function updateJobs(
   settings: Options,
 ): Promise<void> {
   const selected = all.filter(({ job }) => !hasEnded(job));
+  if (selected.some(({ job }) => deps.jobs.table.submissionOf(job).cron))
+    throw new JobError('Cannot modify scrontab jobs through scontrol', { hint: 'Use scrontab -e.' });
   const names = [...settings.keys()].filter((name) => ![...SIZE_SETTINGS, ...PLACE_SETTINGS].includes(name));
   // A job's name and its other settings decide when it runs, and so what it finds and overwrites.
   if (

@@ -32,6 +32,7 @@ const OVERRIDES = [
   'sacct',
   'sinfo',
   'scontrol',
+  'scrontab',
   'df',
   'sacctmgr',
   'seff',

@@ -43,7 +43,14 @@ interface Route {
 }
 
 type InteractiveDeps = Parts<
-  'slice' | 'uploads' | 'isHolding' | 'copySftpServer' | 'connections' | 'memory' | 'jobHosts'
+  | 'slice'
+  | 'uploads'
+  | 'isHolding'
+  | 'copySftpServer'
+  | 'connections'
+  | 'memory'
+  | 'jobHosts'
+  | 'serviceHosts'
 > &
   LoginDeps &
   ApplicationDeps;
@@ -228,7 +235,16 @@ export class Interactive {
         .filter((task) => places.isUp(task.index) || this.ports.hasServed(task, target.port))
         .map((task) => routeTo(task, target.port));
     }
+    if (target.kind === 'service') {
+      const server = this.deps.serviceHosts?.webServerOf(target.user, target.job);
+      return server ? [routeTo(server.task, server.port)] : [];
+    }
     if (target.kind === 'job') {
+      const server = this.deps.serviceHosts?.serverAt(target.user, target.host);
+      // What a service binds to localhost stays private, except on its port for the gateway.
+      if (server && server.port !== target.port)
+        return [{ task: server.task, addresses: [this.deps.addressOf(server.task)], port: target.port }];
+      if (server) return [routeTo(server.task, target.port)];
       const tasks = this.deps.jobHosts?.tasksAt(target.user, target.host) ?? [];
       const rank = ({ pid }: Task): number => (pid === target.preferredPid ? 0 : 1);
       return tasks
@@ -258,6 +274,10 @@ function refusalOf(target: StreamTarget, jobHost?: JobHost): DrvsError {
   const details = { reason: 'refused', ...(jobHost && { jobHost }) };
   if (isSession(target)) return streamEnded();
   if (target.kind === 'application') return notRunning(target.name);
+  if (target.kind === 'service')
+    return new DrvsError('NotFound', 'the service does not listen on its port', {
+      hint: 'It may still be starting. `drvs service logs` prints its output.',
+    });
   return new DrvsError('NotFound', msg`nothing accepts connections on port ${target.port}`, {
     hint: 'Start the server first, and check its port.',
     details,

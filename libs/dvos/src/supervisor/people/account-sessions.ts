@@ -81,7 +81,7 @@ function tasksOfFormerUsers({ table, spec }: WatchDeps): Task[] {
 
 const mustEnd = (linux: LinuxSpec, task: Task): boolean =>
   isSession(task) ||
-  task.record.application !== undefined ||
+  (task.record.application ?? task.record.service) !== undefined ||
   (linux.endsWorkOfFormerUsers === true && !task.record.queued);
 
 /** Stops the tasks that need not end, until their person has access again. */

@@ -16,6 +16,16 @@ export interface JobHosts {
   sessionAt(user: string, host: string, session: Command): Command;
 }
 
+/** How people reach services. `port` is the one that a service has for the gateway. */
+export interface ServiceHosts {
+  /** The accounts of the project with which a service's task is shared. */
+  clientUidsOf(task: Task): number[];
+  /** Undefined unless `host` names a running service that the person may reach. */
+  serverAt(user: string, host: string): { task: Task; port?: number } | undefined;
+  /** @throws DrvsError unless the service with this job runs, has a port, and the person may reach it */
+  webServerOf(user: string, job: number): { task: Task; port: number };
+}
+
 /** What the shared parts of a primary ask of its kind. They call none of it while they are being assembled. */
 export interface TaskKind {
   readonly places: Places;
@@ -41,6 +51,7 @@ export interface TaskKind {
   /** The job of a task that has one. */
   jobOf?(task: Task): JobRow | undefined;
   readonly jobHosts?: JobHosts;
+  readonly serviceHosts?: ServiceHosts;
   /** Cancels that job, which ends the task. */
   cancelJobOf?(task: Task, detail: string): void;
   /** Continues a lost task from its checkpoint. */

@@ -28,7 +28,16 @@ interface Member {
 
 interface NodesDeps
   extends Basics<
-    'claim' | 'peers' | 'places' | 'files' | 'signal' | 'superseded' | 'frozenFor' | 'people' | 'brake'
+    | 'claim'
+    | 'peers'
+    | 'places'
+    | 'files'
+    | 'signal'
+    | 'superseded'
+    | 'frozenFor'
+    | 'people'
+    | 'brake'
+    | 'serviceHosts'
   > {
   readonly table: TaskTable;
   readonly memory: PrimaryMemory;
@@ -186,6 +195,11 @@ export class Nodes {
   /** As `route`, to the slices that must know a new task at once. */
   routeFor(task: Task): Promise<void> {
     return this.#routes.sendFor(task);
+  }
+
+  /** Tells the slices if the people who may reach a service have changed. */
+  routeServices(): void {
+    this.#routes.checkServices();
   }
 
   routeLater(): void {

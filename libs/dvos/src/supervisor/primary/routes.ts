@@ -2,6 +2,7 @@
  * Tells the slices where each task runs and whose it is. A slice gets all routes when it joins, and then numbered changes.
  * It gets all again after a failure or a restart of its agent.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { PeerParams } from '../slice/protocol.js';
@@ -31,10 +32,13 @@ interface Recipient {
 export class Routes {
   readonly #bySlot = new Map<number, Route>();
   readonly #recipients = new Map<number, Recipient>();
+  readonly #services = new Set<Task>();
   #changeCount = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly deps: Basics<'claim' | 'places' | 'signal'> & { table: TaskTable }) {}
+  constructor(
+    private readonly deps: Basics<'claim' | 'places' | 'serviceHosts' | 'signal'> & { table: TaskTable },
+  ) {}
 
   add(index: number): void {
     this.#readTable();
@@ -70,8 +74,19 @@ export class Routes {
         needed.has(index) || !hasRoutes || changedSlots.has(task.slot) || (former && former.pid !== task.pid),
     );
     this.#note(task);
+    // The task may be the first of a new account.
+    this.checkServices();
     this.sendLater();
     await Promise.all(urgent.map((recipient) => this.#update(recipient)));
+  }
+
+  checkServices(): void {
+    const before = this.#changeCount;
+    for (const task of this.#services) {
+      if (task.state === 'ended' || task.state === 'lost') this.#services.delete(task);
+      else this.#note(task);
+    }
+    if (this.#changeCount > before) this.sendLater(0);
   }
 
   #readTable(): void {
@@ -83,9 +98,14 @@ export class Routes {
     for (const task of table.alive()) if (task.state !== 'lost') this.#note(task);
   }
 
-  #note({ pid, slot, index, uid }: Task): void {
+  #note(task: Task): void {
+    const { pid, slot, index, uid } = task;
+    const { service } = task.record;
     const known = this.#bySlot.get(slot);
-    if (known?.pid !== pid || known.index !== index) this.#change(slot, { pid, slot, index, uid });
+    const clientUids = service ? this.deps.serviceHosts?.clientUidsOf(task) : undefined;
+    if (service) this.#services.add(task);
+    if (known?.pid !== pid || known.index !== index || !isDeepStrictEqual(known.clientUids, clientUids))
+      this.#change(slot, { pid, slot, index, uid, ...(service && { service, clientUids }) });
   }
 
   #change(slot: number, route: Route | undefined): void {

@@ -158,6 +158,8 @@ export const TaskRecord = z.object({
   /** What its application asked of the job queue. */
   applicationJob: z.object(ApplicationJob.shape).optional(),
   job: z.int().optional(),
+  /** The name of the service that it runs. */
+  service: z.string().optional(),
   reservation: Reservation.optional(),
   container: TaskContainer.optional(),
   /** The digests of the images that its containers may use. The pool keeps them. */

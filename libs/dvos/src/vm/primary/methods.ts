@@ -42,7 +42,12 @@ const unknownJob = (): never => {
 /** A `vm` DRVM has no job queue. Its capabilities refuse the methods that are omitted here. */
 const NO_JOBS: Omit<
   OptionalMethods['slurmJobs'],
-  'job.submit' | 'job.planDrain' | 'job.export' | 'job.import' | keyof typeof JobHistoryMethods
+  | 'job.submit'
+  | 'job.planDrain'
+  | 'job.export'
+  | 'job.import'
+  | keyof typeof JobHistoryMethods
+  | `${'crontab' | 'service'}.${string}`
 > = {
   'job.list': () => [],
   'job.usage': () => [],

@@ -13,6 +13,7 @@ export const molMethods = (
     DrvmMethods,
     | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task' | 'account'}.${string}`
     | `process.${'authorize' | 'readOutput' | 'importOutput' | 'deleteOutput'}`
+    | `${'crontab' | 'service'}.${string}`
     | 'pool.usage'
     | 'system.suspend'
   >

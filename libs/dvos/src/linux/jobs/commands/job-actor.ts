@@ -1,3 +1,4 @@
+import { askerOf } from '../../../driver/methods.js';
 import type { JobDeps } from '../job-deps.js';
 
 export type RightsDeps = JobDeps<'people' | 'spec'>;
@@ -9,3 +10,10 @@ export interface JobActor {
   /** Whether the request or the task has the rights of a coordinator, if the person is one. */
   readonly mayCoordinate?: boolean;
 }
+
+/** Who makes a request of the API. */
+export const actorOf = (request: { user?: string }): JobActor => ({
+  user: request.user ?? '',
+  manages: askerOf(request)?.access === 'manage',
+  mayCoordinate: askerOf(request)?.access === 'use' && !askerOf(request)!.isLimited,
+});

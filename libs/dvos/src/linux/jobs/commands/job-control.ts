@@ -1,4 +1,5 @@
 import { type JobAction, msg } from '@drvs/contracts';
+import { nextStartOf } from '../cron/recurrence.js';
 import type { JobDeps } from '../job-deps.js';
 import { JobError } from '../job-error.js';
 import { setDetail } from '../records/job-detail.js';
@@ -38,7 +39,9 @@ export function controlJobs(
   const { runs } = deps;
   const { table } = deps.jobs;
   const selections = all.filter(({ job }) =>
-    action === 'requeue' ? job.state !== 'PENDING' || isSaved(job) : !hasEnded(job),
+    action === 'requeue'
+      ? job.state !== 'PENDING' || isSaved(job) || table.submissionOf(job).cron
+      : !hasEnded(job),
   );
   if (action === 'cancel')
     return changeJobs(deps, selections, (job) => {
@@ -57,7 +60,12 @@ export function controlJobs(
     setDetail(job, msg`requeued by ${actor.user}`);
     job.decided = job.decided?.filter((name) => name !== 'cancel');
     if (isRunning(job) || isSaved(job)) runs.stop(job, 'PENDING');
-    else requeue(deps, job);
+    else {
+      const submission = table.submissionOf(job);
+      // As in Slurm, a recurring job that waits skips its next run.
+      if (submission.cron) job.notBefore = nextStartOf(submission, Math.max(Date.now(), job.notBefore ?? 0));
+      requeue(deps, job);
+    }
   });
 }
 

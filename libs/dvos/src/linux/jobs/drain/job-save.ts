@@ -150,6 +150,7 @@ export class JobSaves {
     const pids = new Set(tasks.map(({ pid }) => pid));
     if (parts.some(({ gpus }) => gpus > 0)) return 'it has a GPU';
     if (tasks.some(({ record }) => record.application)) return 'it is an application that a person works in';
+    if (jobs.table.submissionOf(job).service) return 'it is a service';
     if (isBraked) return 'a full disk has stopped it';
     if (
       jobs.table.submissionOf(job).kind === 'interactive' ||

@@ -20,7 +20,7 @@ import { StoredSaveReason, withSaveCause } from './save-reason.js';
 export const Submission = z.object({
   /** That of its first job record. */
   id: z.int(),
-  /** `interactive`: of `srun` or `salloc`. `run`: of `drvs run`. */
+  /** `interactive`: of `srun` or `salloc`. `run`: of `drvs run`, or a service. */
   kind: z.enum(['batch', 'interactive', 'run']),
   user: z.string(),
   /** The id of the DRVS user or token. Absent for a shell of a shared account, and in releases up to 0.4. */
@@ -71,6 +71,26 @@ export const Submission = z.object({
   callerPid: z.int().optional(),
   /** `request` was changed, so the variables of its payload are out of date. */
   isResized: z.boolean().optional(),
+  service: z
+    .object({
+      name: z.string(),
+      port: z.int().optional(),
+      /** The key of the project whose members reach it. */
+      projectKey: z.string().optional(),
+      /** It keeps its name until its job has ended. */
+      isRemoved: z.boolean().optional(),
+    })
+    .optional(),
+  /** Of an entry of the crontab with this `key`. `line` is that of its command. */
+  cron: z
+    .object({
+      key: z.string(),
+      line: z.int(),
+      schedule: z.string(),
+      timeZone: z.string(),
+      commandHash: z.string(),
+    })
+    .optional(),
   /** One of its jobs that have left the history did not complete. */
   hasForgottenFailure: z.boolean().optional(),
 });
@@ -248,6 +268,17 @@ export const Job = z
     restarts: z.int().optional(),
     /** Those of its restarts that the end of a loan, or the start of a reservation, has caused. */
     recalls: z.int().optional(),
+    /** Of a service, once a run has ended. */
+    upkeep: z
+      .object({
+        /** How many runs in a row have been short. */
+        quickEnds: z.int(),
+        /** While it restarts ahead of the queue: how long it has run since it last waited for its turn. */
+        keptMs: z.number().optional(),
+        /** The tasks of its latest runs, which have its log. */
+        pids: z.array(z.int()),
+      })
+      .optional(),
     ...JobDetail.shape,
     /** The task that waits with it: that of `drvs run`, or one that was saved. */
     pid: z.int().optional(),
@@ -277,6 +308,9 @@ export const isDisplaced = ({ run }: Job): boolean =>
   (run?.save?.cause === 'drain' || run?.save?.cause === 'reservation') &&
   run.save.checkpoints !== undefined &&
   !run.stop;
+/** Its job is requeued whenever it ends, unless it is cancelled. */
+export const repeats = ({ service, cron }: Pick<Submission, 'service' | 'cron'>): boolean =>
+  (service ?? cron) !== undefined;
 export const isStopped = ({ state, run }: Job): boolean =>
   state === 'RUNNING' && (run!.isBraked ?? run!.isHalted) === true;
 /** Accounting keeps RUNNING for a stopped job, as workflow tools take other states there for its end. */

@@ -10,10 +10,11 @@ import type { StateFolder } from '../../../processes/state-folder.js';
 import { requireReadable } from '../../../supervisor/state/task-journal.js';
 import { Account } from '../accounting/job-usage.js';
 import { formatIndexes, parseIndexes } from '../commands/ranges.js';
+import { CrontabStore } from '../cron/crontab-store.js';
 import { HistoryOutbox } from '../history/history-outbox.js';
 import { JobError } from '../job-error.js';
 import { JobPayloads } from './job-payloads.js';
-import { countOf, hasEnded, Job, Submission } from './job-record.js';
+import { countOf, hasEnded, isRunning, Job, Submission } from './job-record.js';
 
 const FILE = 'jobs.jsonl';
 const VERSION = 1;
@@ -47,11 +48,13 @@ export function parseJobName(name: string): JobName {
 export class JobTable {
   readonly payloads: JobPayloads;
   readonly outbox: HistoryOutbox;
+  readonly crontabs: CrontabStore;
   readonly accounts = new Map<string, Account>();
   readonly #active = new Map<number, Job>();
   /** In the order in which they ended, each with its weight. */
   readonly #ended = new Map<number, { job: Job; weight: number }>();
   readonly #submissions = new Map<number, { submission: Submission; jobs: Job[] }>();
+  readonly #services = new Set<Job>();
   readonly #keys = new Map<string, number>();
   readonly #journal: PoolJournal<object>;
   /** While `changedDuring` waits. */
@@ -62,6 +65,7 @@ export class JobTable {
   private constructor(state: StateFolder) {
     this.payloads = new JobPayloads(state);
     this.outbox = new HistoryOutbox(state, this);
+    this.crontabs = new CrontabStore(state);
     this.#journal = new PoolJournal<object>(state, FILE, () => [
       { version: VERSION, lastId: this.#lastId },
       ...this.accounts.values(),
@@ -91,7 +95,7 @@ export class JobTable {
       table.#lastId = Math.max(table.#lastId, job.id);
       if (submission) table.#insert(job, submission);
     }
-    await table.outbox.open();
+    await Promise.all([table.outbox.open(), table.crontabs.open()]);
     return table;
   }
 
@@ -101,6 +105,19 @@ export class JobTable {
 
   all(): Job[] {
     return [...this.#ended.values().map(({ job }) => job), ...this.#active.values()];
+  }
+
+  /** The jobs of the services, including those that are stopped. */
+  services(): Job[] {
+    return [...this.#services].filter((job) => this.#isService(job));
+  }
+
+  serviceNamed(name: string): Job | undefined {
+    return this.services().find((job) => this.submissionOf(job).service!.name === name);
+  }
+
+  #isService(job: Job): boolean {
+    return this.#services.has(job) && (isRunning(job) || !this.submissionOf(job).service!.isRemoved);
   }
 
   /** The caller saves it. */
@@ -234,12 +251,14 @@ export class JobTable {
     if (this.#lastId > 0) await this.#journal.flush();
   }
 
-  /** Gives a retired account's jobs and usage its new name, so that the next person of the former name inherits neither. */
-  renamePerson(from: string, to: string): Promise<void> {
+  /** Gives a retired account's jobs and usage its new name, so that the next person of the former name inherits neither. Its crontab and services go. */
+  async renamePerson(from: string, to: string): Promise<void> {
+    await this.crontabs.remove(from);
     const own = [...this.#submissions.values()].filter(({ submission }) => submission.user === from);
     for (const { submission } of own) {
       this.#keys.delete(submission.requestKey ?? '');
       Object.assign(submission, { user: to, requestKey: undefined });
+      if (submission.service) submission.service.isRemoved = true;
     }
     const usage = this.accounts.get(from);
     // The API has the daily rows under the former name, and would count them again under the new one.
@@ -258,7 +277,8 @@ export class JobTable {
   /** Forgets the oldest jobs that have ended, of the people who have the most. One that is not yet copied is spilled first. */
   prune(): void {
     if (this.#endedWeight <= MAX_WEIGHT + HISTORY_SLACK) return;
-    const surplus = surplusOf(MAX_WEIGHT, [...this.#ended.values()], ({ job, weight }) => ({
+    const forgettable = [...this.#ended.values()].filter(({ job }) => !this.#isService(job));
+    const surplus = surplusOf(MAX_WEIGHT, forgettable, ({ job, weight }) => ({
       uid: this.submissionOf(job).owner?.uid,
       amount: weight,
     }));
@@ -278,6 +298,7 @@ export class JobTable {
     if (family) family.jobs.push(job);
     else this.#submissions.set(submission.id, { submission, jobs: [job] });
     if (submission.requestKey !== undefined) this.#keys.set(submission.requestKey, submission.id);
+    if (submission.service) this.#services.add(job);
     this.#file(job);
   }
 
@@ -290,8 +311,10 @@ export class JobTable {
       this.#active.set(job.id, job);
       return;
     }
-    const weight =
-      JSON.stringify(job).length + (job.id === job.submission ? this.submissionOf(job).weight : 0);
+    // A stopped service is never forgotten, and must not keep the history over its limit.
+    const weight = this.#isService(job)
+      ? 0
+      : JSON.stringify(job).length + (job.id === job.submission ? this.submissionOf(job).weight : 0);
     this.#ended.set(job.id, { job, weight });
     this.#endedWeight += weight;
   }
@@ -306,6 +329,7 @@ export class JobTable {
     const { submission, jobs } = this.#submissions.get(job.submission)!;
     this.#changed?.add(job);
     this.#unfile(job);
+    this.#services.delete(job);
     this.outbox.withdraw(job);
     jobs.splice(jobs.indexOf(job), 1);
     if (jobs.length > 0) return;

@@ -8,15 +8,17 @@ import type { Task } from '../../../supervisor/primary/task.js';
 import { addCharge } from '../accounting/job-usage.js';
 import { countRun, type MeterDeps } from '../accounting/usage-meter.js';
 import { formatInstant } from '../commands/times.js';
+import { awaitNextRun } from '../cron/recurrence.js';
 import type { JobDeps } from '../job-deps.js';
 import { setDetail } from '../records/job-detail.js';
 import { elapsedMsOf, hostOf, type Job, requeuedAtRecall } from '../records/job-record.js';
 import { jobSlices } from '../scheduling/capacity.js';
 import { kindOf } from '../scheduling/quick-failures.js';
+import { noteServiceEnd } from '../services/service-restart.js';
 import { filesOf } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
-import { taskOutputOf } from './job-output.js';
 import { measure, tasksOf } from './job-tasks.js';
+import { taskOutputOf } from './task-output.js';
 
 /** Only the removal of a task reveals its last usage, and a process that was killed for lack of memory. */
 const REMOVAL_WAIT_MS = 10_000;
@@ -64,7 +66,11 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   run.save = undefined;
   charge(deps, job, { isLast: true });
   noteOutcome(deps, job);
-  if (run.stop!.state === 'PENDING') requeue(deps, job);
+  const submission = table.submissionOf(job);
+  const isCancelled = run.stop!.state === 'CANCELLED';
+  if (submission.service) noteServiceEnd(deps, job, tasks[0]);
+  if (!isCancelled && table.crontabs.lists(submission)) awaitNextRun(deps, job);
+  else if (run.stop!.state === 'PENDING' || (submission.service && !isCancelled)) requeue(deps, job);
   else endJob(deps, job, run.stop!.state!);
 }
 

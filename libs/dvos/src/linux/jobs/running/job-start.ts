@@ -11,7 +11,7 @@ import { shellOfScript } from '../../environment-commands.js';
 import type { JobDeps } from '../job-deps.js';
 import { setDetail } from '../records/job-detail.js';
 import type { Payload } from '../records/job-payloads.js';
-import { holdForOwner, hostOf, type Job } from '../records/job-record.js';
+import { holdForOwner, hostOf, type Job, repeats } from '../records/job-record.js';
 import { type CapacityDeps, jobSlices, misfitOf } from '../scheduling/capacity.js';
 import { gpuTypeOf } from '../scheduling/gpu-types.js';
 import { NodeRules } from '../scheduling/node-rules.js';
@@ -122,7 +122,7 @@ function taskFor(deps: StartDeps, job: Job, part: JobPart): Task {
     reservation: { cpus, memoryMiB, gpus: gpuKeysFor(deps, part), scratchMiB, preemptibleJob },
   };
   if (job.pid === undefined) {
-    const { user, personId, owner } = jobs.table.submissionOf(job);
+    const { user, personId, owner, service } = jobs.table.submissionOf(job);
     return table.add({
       ...place,
       user,
@@ -133,6 +133,7 @@ function taskFor(deps: StartDeps, job: Job, part: JobPart): Task {
       startedAt: Date.now(),
       cpuMs: 0,
       isSilent: true,
+      service: service?.name,
     });
   }
   const task = table.known(job.pid);
@@ -172,8 +173,11 @@ async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promis
 }
 
 function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...command }: Payload): Command {
-  if (script === undefined) return command;
   const submission = deps.jobs.table.submissionOf(job);
+  // Such a job outlives the version of the software environment with which it was submitted.
+  if (repeats(submission))
+    command.env = { ...deps.launcher.defaultEnvironment(submission.user), ...command.env };
+  if (script === undefined) return command;
   const { stdin, stdout, stderr } = filesOf(job, submission)!;
   const mode = submission.openMode === 'append' ? 'a' : job.restarts ? `k${earlierRunSuffix(job)}` : 't';
   const stated = submission.isResized ? undefined : command.env;

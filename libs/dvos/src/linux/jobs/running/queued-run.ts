@@ -1,4 +1,4 @@
-import { builtInApplication } from '@drvs/contracts';
+import { type ApplicationJob, builtInApplication, type JobRequest } from '@drvs/contracts';
 import type { Command } from '../../../supervisor/init/command.js';
 import type { Task, TaskRequest } from '../../../supervisor/primary/task.js';
 import { JobError } from '../job-error.js';
@@ -20,8 +20,7 @@ export async function queueRun(
 ): Promise<void> {
   const { jobs, table } = deps;
   const { argv, env, cwd, stdin, terminals } = command;
-  const { cpus = 1, memoryMiB } = applicationJob ?? asked;
-  const { gpus, minutes, project, partition } = applicationJob ?? {};
+  const { minutes, project, partition } = applicationJob ?? {};
   const queued = table.alive().filter(({ record }) => record.queued);
   const own = queued.filter(({ record }) => record.user === task.record.user).length;
   if (!isWithinShare(MAX_QUEUED_RUNS, own + 1, queued.length - own))
@@ -35,17 +34,7 @@ export async function queueRun(
   task.record.queued = {};
   await table.save(task);
   const request = {
-    ranks: 1,
-    cpusPerRank: cpus,
-    minParts: 1,
-    maxParts: 1,
-    memoryMiB:
-      memoryMiB ??
-      Math.max(
-        cpus * defaultMemoryPerCpuMiB(deps, partition),
-        builtInApplication(application)?.memoryMiB ?? 0,
-      ),
-    gpus: gpus || undefined,
+    ...runRequestOf(deps, applicationJob ?? asked, builtInApplication(application)?.memoryMiB),
     nodes: node === null ? undefined : [node],
   };
   const { id } = await jobs.submit(
@@ -71,3 +60,17 @@ export async function queueRun(
   task.record.job = id;
   await table.save(task);
 }
+
+/** The request of a job that is one command. @param leastMiB raises the default memory */
+export const runRequestOf = (
+  deps: CapacityDeps,
+  { cpus = 1, memoryMiB, gpus, partition }: ApplicationJob,
+  leastMiB = 0,
+): JobRequest => ({
+  ranks: 1,
+  cpusPerRank: cpus,
+  minParts: 1,
+  maxParts: 1,
+  memoryMiB: memoryMiB ?? Math.max(cpus * defaultMemoryPerCpuMiB(deps, partition), leastMiB),
+  gpus: gpus || undefined,
+});

@@ -24,6 +24,7 @@ import {
   type Job,
   leftMsOf,
   OOM_SIGNAL,
+  repeats,
   type Step,
 } from '../records/job-record.js';
 import type { JobTable } from '../records/job-table.js';
@@ -41,7 +42,7 @@ const MAX_RESTARTS = 10;
 const MAX_ENDED_STEPS = 100;
 
 export class Runs {
-  /** By run whose script has ended: whether its other nodes have responded since, or are being asked. */
+  /** By run whose script has ended, or by its `stop`: whether its nodes have responded since, or are being asked. */
   readonly #nodeChecks = new WeakMap<object, 'asking' | 'passed'>();
   readonly #saveAgainAt = new WeakMap<Job, number>();
 
@@ -61,8 +62,9 @@ export class Runs {
     const run = job.run!;
     // Only a cancellation overrides a requeue, and a requeue a time-out: programs ask for that on SIGTERM.
     const overrides =
-      run.stop?.state === (state === 'PENDING' ? 'TIMEOUT' : 'PENDING') &&
-      ['CANCELLED', 'PENDING'].includes(state!);
+      (run.stop?.state === (state === 'PENDING' ? 'TIMEOUT' : 'PENDING') &&
+        ['CANCELLED', 'PENDING'].includes(state!)) ||
+      (state === 'CANCELLED' && repeats(this.table.submissionOf(job)));
     if (run.stop && !overrides) return;
     if (!run.stop) this.#terminate(job);
     run.stop = { at: run.stop?.at ?? Date.now(), state };
@@ -164,14 +166,30 @@ export class Runs {
     const isOver =
       alive.length < tasks.length || head!.record.queued || (isInteractive && runningSteps(job).length === 0);
     if (isOver || Date.now() - job.run!.stop!.at > KILL_WAIT_MS) for (const task of alive) this.#kill(task);
-    if (alive.length === 0)
+    if (alive.length === 0 && this.#areKilledTasksGone(job, tasks))
       this.deps.jobs
         .whileBusy([job], () => finishRun(this.deps, job))
         .catch(logFailure(`ending job ${job.id}`));
   }
 
+  /**
+   * A killed task counts as ended after some seconds, also if its node was cut off before the signal arrived. A job that repeats
+   * waits until that node has removed the task or is fenced, so that two copies never run.
+   */
+  #areKilledTasksGone(job: Job, tasks: readonly (Task | undefined)[]): boolean {
+    const { places } = this.deps;
+    if (!repeats(this.table.submissionOf(job))) return true;
+    const killed = tasks.filter(
+      (task) => task?.record.ending?.signal === 'SIGKILL' && places.has(task.index),
+    );
+    return this.#haveResponded(job.run!.stop!, killed as Task[], async ({ removed, index, pid }) => {
+      await removed;
+      await places.removeTask(index, pid);
+    });
+  }
+
   #noticeEnd(job: Job, tasks: readonly (Task | undefined)[]): void {
-    const { kind, mayRequeue } = this.table.submissionOf(job);
+    const { kind, mayRequeue, service } = this.table.submissionOf(job);
     const run = job.run!;
     const ending = kind === 'interactive' ? undefined : tasks[0]?.record.ending;
     if (ending)
@@ -185,7 +203,7 @@ export class Runs {
     // A script may end by itself because one of the other tasks is being interrupted.
     const isInterrupted = lost >= 0 || (ending && tasks.some((task) => task?.record.isInterrupted));
     if (isInterrupted) {
-      if ((job.restarts ?? 0) - (job.recalls ?? 0) >= MAX_RESTARTS) holdForOwner(job);
+      if (!service && (job.restarts ?? 0) - (job.recalls ?? 0) >= MAX_RESTARTS) holdForOwner(job);
       this.stop(
         job,
         mayRequeue ? 'PENDING' : 'NODE_FAIL',
@@ -194,24 +212,27 @@ export class Runs {
     } else if (ending) {
       // Whether a silent node has lost its task, and so cut the script short, shows when it returns or is fenced.
       const others = tasks.flatMap((task) => (task!.state === 'ended' ? [] : [task!.index]));
-      if (others.every((index) => this.deps.nodes.hasJoined(index)) && this.#haveResponded(run, others))
+      // A script can notice the loss of a node, and end, before the primary does.
+      if (
+        others.every((index) => this.deps.nodes.hasJoined(index)) &&
+        this.#haveResponded(run, others, (index) => this.deps.places.measure(index))
+      )
         this.stop(job, undefined);
     } else if (tasks.some((task) => task!.state === 'ended'))
       this.stop(job, 'FAILED', 'one of its tasks was killed');
   }
 
-  /** A script can notice the loss of a node, and end, before the primary does. After a failure, the next pass asks again. */
-  #haveResponded(run: object, indexes: readonly number[]): boolean {
-    const { places, jobs } = this.deps;
-    if (indexes.length === 0) return true;
-    if (this.#nodeChecks.has(run)) return this.#nodeChecks.get(run) === 'passed';
-    this.#nodeChecks.set(run, 'asking');
-    Promise.all(indexes.map((index) => places.measure(index))).then(
+  /** Asks once for each `key`. After a failure, the next pass asks again. */
+  #haveResponded<T>(key: object, subjects: readonly T[], ask: (subject: T) => Promise<unknown>): boolean {
+    if (subjects.length === 0) return true;
+    if (this.#nodeChecks.has(key)) return this.#nodeChecks.get(key) === 'passed';
+    this.#nodeChecks.set(key, 'asking');
+    Promise.all(subjects.map(ask)).then(
       () => {
-        this.#nodeChecks.set(run, 'passed');
-        jobs.wake();
+        this.#nodeChecks.set(key, 'passed');
+        this.deps.jobs.wake();
       },
-      () => this.#nodeChecks.delete(run),
+      () => this.#nodeChecks.delete(key),
     );
     return false;
   }

@@ -76,7 +76,9 @@ function admitTo(
   const barrier = barrierOf(partition, qos, submission.request);
   if (barrier)
     throw new JobError(barrier.error, { hint: `${String(barrier.obstacle.detail).replace('the', 'The')}.` });
-  const limitSeconds = limitSecondsOf(policy, askedSeconds, partition, qos);
+  // A service gets the longest time limit, and not the default one.
+  const terms = submission.service ? { ...partition, defaultMinutes: Number.POSITIVE_INFINITY } : partition;
+  const limitSeconds = limitSecondsOf(policy, askedSeconds, terms, qos);
   const rules = new NodeRules(deps);
   const request = rules.requestIn(partition, submission.request);
   const nodeCount = rules.nodeCountOf(partition);

@@ -1,9 +1,11 @@
 /** The waiting jobs as the scheduler sees them: which may start, in which order and within which limits, and why the others may not. */
+import { msg } from '@drvs/contracts';
 import { fairShareOf, nodeSetOf, type Payer, type QueueState, type WaitingJob } from '@drvs/policy';
 import type { Steps } from '../../../driver/batches.js';
 import { Budgets } from '../accounting/budgets.js';
 import { chargeOf } from '../accounting/job-usage.js';
 import { treeOf } from '../accounting/project-index.js';
+import { FormerEntries } from '../cron/recurrence.js';
 import type { JobDeps } from '../job-deps.js';
 import {
   countOf,
@@ -38,6 +40,7 @@ interface Listing extends Pick<WaitingList, 'obstacles'> {
   readonly prospects: Prospects;
   /** By array, its jobs that run or may start. */
   readonly started: Map<number, number>;
+  readonly formerEntries: FormerEntries;
   readonly allowances: Allowances;
   readonly branchLimits: BranchLimits;
 }
@@ -65,6 +68,7 @@ export class WaitingJobs {
       prospects,
       obstacles: new Map(),
       started: new Map(),
+      formerEntries: new FormerEntries(table, active),
       allowances: new Allowances(policyOf(deps)),
       branchLimits: new BranchLimits(treeOf(deps), { usage, tree }, this.#branchLimits),
     };
@@ -120,15 +124,31 @@ export class WaitingJobs {
       .map(({ job }) => job);
   }
 
-  #isEligible(job: Job, dependencies: Dependencies, budgets: Budgets, { obstacles }: Listing): boolean {
-    const isMet = isDisplaced(job) || dependencies.isMet(job);
+  #isEligible(
+    job: Job,
+    dependencies: Dependencies,
+    budgets: Budgets,
+    { obstacles, formerEntries }: Listing,
+  ): boolean {
+    if (formerEntries.isObsolete(job)) {
+      this.deps.runs.stop(job, 'CANCELLED', msg`its crontab was replaced or removed`);
+      return false;
+    }
+    if (this.table.submissionOf(job).service && !this.deps.jobs.servicePause.hasPassed) return false;
+    const isMet = formerEntries.holdsBack(job) ? undefined : isDisplaced(job) || dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
       this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
     const obstacle = !isMet
       ? { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' }
       : (this.reservations.obstacleOf(job) ?? this.#limitOn(job, budgets));
     if (obstacle) obstacles.set(job.id, obstacle);
-    return obstacle === undefined && ownReasonOf(job) === undefined;
+    const isEligible = obstacle === undefined && ownReasonOf(job) === undefined;
+    // Otherwise a hold would save a service's place ahead of the queue for later.
+    if (!isEligible && job.upkeep?.keptMs !== undefined) {
+      job.upkeep.keptMs = undefined;
+      this.table.saveLater(job);
+    }
+    return isEligible;
   }
 
   /** A job that a drain has saved was running, and no budget ends a running job. */
@@ -181,7 +201,13 @@ export class WaitingJobs {
       const taken: ReturnType<Allowances['take']> =
         wanted > 0 ? allowances.take(demand, wanted, nodeSetOf(request)) : { count: 0 };
       if (taken.count > 0)
-        return { ...entry, count: taken.count, quotas: [...taken.quotas!, ...branch.quotas, ...shared] };
+        return {
+          ...entry,
+          count: taken.count,
+          quotas: [...taken.quotas!, ...branch.quotas, ...shared],
+          // On a full queue, another job would take the room of a service that restarts.
+          ...(job.upkeep?.keptMs !== undefined && { isDisplaced: true }),
+        };
       // A limit passes by itself, so it is the better reason.
       obstacles.unshift({ reason: taken.reason ?? 'JobArrayTaskLimit' });
       return [];
