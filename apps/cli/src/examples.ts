@@ -197,6 +197,11 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'account transfer': ['drvs account transfer lab ana'],
   'job submit': ['drvs job submit lab job.sh', 'drvs job submit lab job.sh --mem=2G --array=1-30 --wait'],
   'job again': ['drvs job again lab 12', 'drvs job again lab 12 --mem=200M'],
+  'service add': [
+    'drvs service add lab web --port 8000 -- python3 -m http.server 8000',
+    'drvs service add lab db --share optics --memory 2Gi -- /usr/lib/postgresql/15/bin/postgres -D db -h 0.0.0.0 -k /tmp',
+  ],
+  'crontab set': ['drvs crontab set lab crontab.txt'],
   'project set': [
     'drvs project set lab optics --members ana,beto --cpu-hours 5000',
     'drvs project set lab optics --add carla',
@@ -234,6 +239,7 @@ const VALUES: Readonly<Record<string, string>> = {
   job: '12',
   project: 'optics',
   reservation: 'workshop',
+  service: 'web',
   guest: 'guest1',
   id: ID,
   to: 'node2',

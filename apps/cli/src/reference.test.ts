@@ -78,7 +78,7 @@ describe('every command', () => {
       const words = example.split(' ').slice(1);
       // What follows a program is that program's own.
       const named = path.split(' ').length;
-      const after = ['run', 'batch submit'].includes(path)
+      const after = ['run', 'batch submit', 'service add'].includes(path)
         ? [...words.slice(0, named), '--json', ...words.slice(named)]
         : [...words, '--json'];
       for (const each of [['--json', ...words], after]) {

@@ -98,7 +98,10 @@ export function registerWake(drvms: Command, shell: Shell): void {
     });
 }
 
-async function untilReady(shell: Shell, step: () => Promise<StartProgressView>): Promise<StartProgressView> {
+export async function untilReady(
+  shell: Shell,
+  step: () => Promise<StartProgressView>,
+): Promise<StartProgressView> {
   using progress = shell.progress();
   for (; ; await sleep(POLL_MS)) {
     const view = await step();
