@@ -18,6 +18,8 @@ import { JobTable, UsageTable } from './job-tables';
 
 const ProjectsSection = dynamic(() => import('./projects-section'), { ssr: false });
 const ReservationsSection = dynamic(() => import('./reservations-section'), { ssr: false });
+const ServicesSection = dynamic(() => import('./services-section'), { ssr: false });
+const CrontabSection = dynamic(() => import('./crontab-section'), { ssr: false });
 const LoansSection = dynamic(() => import('./loans-section'), { ssr: false });
 const SubmitDialog = dynamic(() => import('./submit-dialog'), { ssr: false });
 
@@ -28,12 +30,12 @@ const MAX_SHOWN = 400;
 export function JobsScreen({ name, id }: { name: string; id: string | null }): ReactNode {
   return (
     <FoundDrvm name={name} id={id} tab="jobs">
-      {(drvm) => <Jobs drvm={drvm.id} name={drvm.name} hasFolders={drvm.accounts === 'personal'} />}
+      {(drvm) => <Jobs drvm={drvm.id} name={drvm.name} accounts={drvm.accounts} />}
     </FoundDrvm>
   );
 }
 
-function Jobs({ drvm, name, hasFolders }: { drvm: string; name: string; hasFolders: boolean }): ReactNode {
+function Jobs({ drvm, name, accounts }: { drvm: string; name: string; accounts?: string | null }): ReactNode {
   const t = useTranslations('jobs');
   const tHistory = useTranslations('jobHistory');
   const access = useDrvmAccess(drvm);
@@ -86,8 +88,18 @@ function Jobs({ drvm, name, hasFolders }: { drvm: string; name: string; hasFolde
           {t('older')}
         </Button>
       )}
+      <ServicesSection
+        drvm={{ name, id: drvm }}
+        hasAccounts={accounts === 'personal' || accounts === 'site'}
+        mayUse={mayUse}
+      />
+      {mayUse && <CrontabSection drvm={drvm} />}
       <ReservationsSection drvm={drvm} mayManage={allows(access, 'manage')} />
-      <ProjectsSection drvm={drvm} hasFolders={hasFolders} mayManage={allows(access, 'manage')} />
+      <ProjectsSection
+        drvm={drvm}
+        hasFolders={accounts === 'personal'}
+        mayManage={allows(access, 'manage')}
+      />
       {data && data.jobUsage.length > 0 && <UsageTable usage={data.jobUsage} />}
       <LoansSection drvm={drvm} />
       {isSubmitting && (
