@@ -19,6 +19,7 @@ import { projectFolderTests } from './people/project-folders.js';
 import { projectTreeTests } from './people/project-tree.js';
 import { queueTests } from './people/queue.js';
 import { reachTests } from './people/reach.js';
+import { serviceTests } from './people/services.js';
 import { siteAccountTests } from './people/site-accounts.js';
 
 /** @param accounts `shared`, `personal` or `site` */
@@ -58,6 +59,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describeLab('its tree of projects', 'personal', projectTreeTests);
     describeLab('reaching a job', 'personal', reachTests);
     describeLab('an application as a job', 'personal', applicationJobTests);
+    describeLab('services and recurring jobs', 'personal', serviceTests);
     describeLab('its disks', 'personal', diskTests);
     describeLab('apptainer', 'personal', containerTests);
     describeLab('beto logs in, saves a file and finishes a job', 'personal', limitTests);
