@@ -63,7 +63,7 @@ describeAsRoot('Services', () => {
     test('a stop of the DRVM waits for their shutdown, and a start brings them back', async () => {
       const slow = 'trap "sleep 8; echo flushed; exit" TERM; sleep 3000 & wait';
       await cli('ana', 'service', 'add', 'lab', 'slow', '--memory', '20Mi', '--', 'bash', '-c', slow);
-      await drvs('drvm stop lab --yes');
+      await drvs('drvm stop lab');
       await drvs('drvm start lab');
       await untilBothServe();
       expect(await logOf('slow')).toContain('flushed');
@@ -71,11 +71,14 @@ describeAsRoot('Services', () => {
       await rest('POST', 'drvms/lab/services/slow/control', { action: 'remove' }, 'ana');
     });
 
-    test('they outlast the loss of the primary', async () => {
+    test('PostgreSQL starts again when the primary fails on its node', async () => {
       const { id, nodes } = await rest('GET', 'drvms/lab');
-      const { node } = nodes.find(({ role }) => role === 'primary');
+      const { node } = nodes.find(({ isHome }) => isHome);
+      const db = await serviceOf('db');
+      if (db.node !== node) await drvs(`migrate lab ${db.pid} --to ${node}`);
       process.kill(supervisorPidOf(stack, node, id), 'SIGKILL');
       await untilBothServe();
+      expect((await serviceOf('db')).restarts).toBe(db.restarts + 1);
       await until('it is whole', async () => (await rest('GET', 'drvms/lab')).state === 'running');
     });
 
@@ -94,8 +97,8 @@ describeAsRoot('Services', () => {
       })();
       try {
         for (const node of ['node1', 'node2']) {
-          await drvs(`node drain ${node} --yes`);
-          await drvs(`node restore ${node} --yes`);
+          await drvs(`node drain ${node}`);
+          await drvs(`node restore ${node}`);
         }
       } finally {
         isDraining = false;
@@ -103,7 +106,6 @@ describeAsRoot('Services', () => {
       }
       await ended(pid);
       const output = await printed('beto', pid);
-      console.log(`${statuses.length} through the gateway, ${output}`);
       expect(output).toMatch(/^pages [1-9]\d*\nrows ([1-9]\d*) \1\n$/);
       expect(new Set(statuses)).toEqual(new Set([200]));
       for (const { name, pid: same } of before) expect((await serviceOf(name)).pid).toBe(same);
