@@ -292,6 +292,7 @@ describe('the permission matrix', () => {
       },
       ...{ grantee: 'nobody', access: 'view', bySeconds: 3_600, owner: 'ana', action: 'cancel' },
       JobPolicyInput: {},
+      AddServiceInput: { name: 'web', command: ['true'] },
       JobImportInput: { files: [{ name: 'slurm.conf', text: 'PartitionName=short Nodes=ALL' }] },
       project: 'optics',
       ProjectInput: { members: [] },
@@ -332,7 +333,7 @@ describe('the permission matrix', () => {
           id,
           ...(/rename/.test(call.name) && { to: '/b' }),
           ...(/reassign/.test(call.name) && { action: 'retire' }),
-          ...(/guest/i.test(call.name) && { action: 'restart' }),
+          ...(/guest|service/i.test(call.name) && { action: 'restart' }),
         };
         const send = (more) => call.send(site.api.url, as[who].token, { ...values, ...more }, ['owner']);
         const { code, text } = await send();
@@ -416,7 +417,7 @@ describe('the permission matrix', () => {
             id,
             ...(/rename/.test(call.name) && { to: '/b' }),
             ...(/reassign/.test(call.name) && { action: 'retire' }),
-            ...(/guest/i.test(call.name) && { action: 'restart' }),
+            ...(/guest|service/i.test(call.name) && { action: 'restart' }),
           };
           const { code, text } = await call.send(site.api.url, as[who].token, values, ['owner']);
           if (!['NotFound', 'NotAllowed'].includes(code)) wrong.push([who, call.name, text]);

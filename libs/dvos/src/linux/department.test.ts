@@ -87,7 +87,7 @@ describe('routes', () => {
     // No timer may send the routes meanwhile.
     jest.spyOn(globalThis, 'setTimeout').mockReturnValue({ unref() {} });
     const knowing = async (task) => {
-      await site.parts.nodes.routeFor(task);
+      await site.parts.nodes.routeFor({ ...task, record: {} });
       return agents.map(({ tasks }) => tasks.some(({ pid }) => pid === task.pid));
     };
     expect(await knowing({ pid: 8, slot: 7, index: 1, uid: former.uid })).toEqual([true, true, false, false]);
