@@ -10,8 +10,9 @@ import { forAccount } from '../people/account-environment.js';
 import { withGpuNotice } from './gpu-notice.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Basics, TaskKind } from './kind.js';
+import { nodesWithLoneCpu } from './lone-cpus.js';
 import type { Nodes } from './nodes.js';
-import { leastLoaded, type NodeLoad, withOneOpen, withRoomFor } from './placement.js';
+import { leastLoaded, type NodeLoad, sparing, withOneOpen, withRoomFor } from './placement.js';
 import { proxyEnvironment, shareEnvironment, withDeviceEnvironment } from './site-environment.js';
 import { softwareEnvironment } from './software-environment.js';
 import type { Task, TaskRequest } from './task.js';
@@ -25,6 +26,8 @@ const EXEC_TIMEOUT_MS = 15_000;
 const MAX_SHOWN_CHARACTERS = 1_024;
 /** The commands of all tasks that restart stay in the primary's memory. */
 const MAX_KEPT_COMMAND_BYTES = 8 * 1_048_576;
+/** With less free memory on all other nodes, such a task starts on one from which it may not be able to move. */
+const ROOM_BYTES = { login: 32 * 1_048_576, application: 256 * 1_048_576 };
 const DEFAULT_ENVIRONMENT = {
   HOME: '/home',
   USER: 'user',
@@ -168,7 +171,7 @@ export class Launcher {
       request.node === null
         ? isQueued(request)
           ? { index: claim.index, name: '' }
-          : this.#place(account?.uid, request.avoid)
+          : this.#place(account?.uid, request)
         : nodes.require(places.indexOf(request.node));
     const task = table.add({
       ppid,
@@ -214,12 +217,15 @@ export class Launcher {
     if (!fitsShare(table.maxTasks, held, { uid })) throw shareUsedUp('InsufficientResources', msg`tasks`);
   }
 
-  #place(uid: number | undefined, avoid: readonly string[] = []): NodeLoad {
-    const { nodes, claim, table } = this.deps;
+  #place(uid: number | undefined, { avoid = [], loginKey, application }: TaskRequest): NodeLoad {
+    const { nodes, claim, table, spec } = this.deps;
     const all = withOneOpen(nodes.lastCounted(), claim.index);
-    if (uid === undefined) return leastLoaded(all, avoid);
     const open = all.filter(({ isOpen, name }) => isOpen && !avoid.includes(name));
-    return leastLoaded(withRoomFor(table.ofAccount(uid), open));
+    const usable = uid === undefined ? open : withRoomFor(table.ofAccount(uid), open);
+    if (loginKey === undefined && application === undefined) return leastLoaded(usable);
+    // These stay for days, and cannot be saved like a job.
+    const neededBytes = application === undefined ? ROOM_BYTES.login : ROOM_BYTES.application;
+    return leastLoaded(sparing(usable, nodesWithLoneCpu(spec().linux?.nodes), neededBytes));
   }
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */

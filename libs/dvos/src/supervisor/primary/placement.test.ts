@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { leastLoaded, withRoomFor } from './placement.js';
+import { nodesWithLoneCpu } from './lone-cpus.js';
+import { leastLoaded, sparing, withRoomFor } from './placement.js';
 
 const node = (name, more = {}) => ({
   name,
@@ -25,11 +26,24 @@ test('idle tasks weigh less than one that is busy, and throttled ones as much', 
   ).toBe('busy');
 });
 
-test('a node that is drained, avoided or out of memory gets no task', () => {
-  const others = [node('drained', { isOpen: false }), node('avoided'), node('full', { freeBytes: 0 })];
-  expect(leastLoaded([...others, node('busy', { taskCpus: [1] })], ['avoided']).name).toBe('busy');
-  expect(() => leastLoaded(others, ['avoided'])).toThrow('memory');
-  expect(() => leastLoaded(others.slice(0, 2), ['avoided'])).toThrow('accepts new tasks');
+test('a node that is drained or out of memory gets no task', () => {
+  const others = [node('drained', { isOpen: false }), node('full', { freeBytes: 0 })];
+  expect(leastLoaded([...others, node('busy', { taskCpus: [1] })]).name).toBe('busy');
+  expect(() => leastLoaded(others)).toThrow('memory');
+  expect(() => leastLoaded(others.slice(0, 1))).toThrow('accepts new tasks');
+});
+
+test('a node with a lone kind of CPU is spared while another open node has room', () => {
+  const lone = nodesWithLoneCpu(
+    Object.entries({ a: 'x', b: 'x', gpu: 'y', unknown: undefined }).map(([name, cpuGroup]) => ({
+      name,
+      cpuGroup,
+    })),
+  );
+  expect([...lone]).toEqual(['gpu']);
+  const placeBeside = (more) =>
+    leastLoaded(sparing([node('gpu'), node('a', { taskCpus: [1], ...more })], lone, 2 ** 28)).name;
+  expect([{}, { freeBytes: 2 ** 27 }, { isOpen: false }].map(placeBeside)).toEqual(['a', 'gpu', 'gpu']);
 });
 
 test('a person’s task avoids the node where their share is used up, and may use what jobs have only reserved', () => {

@@ -52,9 +52,22 @@ export function withRoomFor(ownTasks: readonly Task[], nodes: readonly NodeLoad[
   return byUse.some(hasRoom) ? byUse.filter(hasRoom) : byUse;
 }
 
+/** The open nodes other than `spared` that have this much memory free. If there is none, all nodes. */
+export function sparing(
+  nodes: readonly NodeLoad[],
+  spared: ReadonlySet<string>,
+  neededBytes: number,
+): readonly NodeLoad[] {
+  if (!nodes.some(({ name }) => spared.has(name))) return nodes;
+  const others = nodes.filter(
+    ({ name, isOpen, freeBytes }) => isOpen && !spared.has(name) && freeBytes >= neededBytes,
+  );
+  return others.length > 0 ? others : nodes;
+}
+
 /** The node on which the task would get the largest share of a CPU. @throws DrvsError if none takes it */
-export function leastLoaded(nodes: readonly NodeLoad[], avoid: readonly string[] = []): NodeLoad {
-  const open = nodes.filter(({ name, isOpen }) => isOpen && !avoid.includes(name));
+export function leastLoaded(nodes: readonly NodeLoad[]): NodeLoad {
+  const open = nodes.filter(({ isOpen }) => isOpen);
   if (open.length === 0) {
     throw new DrvsError('StateConflict', 'no node of the DRVM accepts new tasks', {
       hint: 'See `drvs drvm show`. Restore a drained node with `drvs node restore NODE`.',

@@ -1,6 +1,7 @@
 /** What the scheduler may hand out on each node, and which nodes it should spare. */
 import { defaultPartitionOf } from '@drvs/contracts';
 import { isInPartition, type NodeOffer } from '@drvs/policy';
+import { nodesWithLoneCpu } from '../../../supervisor/primary/lone-cpus.js';
 import type { JobDeps } from '../job-deps.js';
 import type { CapacityDeps, JobSlice } from './capacity.js';
 import { queueNodesOf } from './node-rules.js';
@@ -10,7 +11,7 @@ import { partitionsOf, policyOf } from './partitions.js';
 const LARGE_MEMORY_FACTOR = 1.5;
 const DEFAULT_KEPT_CPUS_PER_GPU = 1;
 /** Each weight exceeds the sum of those after it. */
-const SCARCITY = { gpus: 4, largeMemory: 2, otherPartition: 1 };
+const SCARCITY = { gpus: 8, largeMemory: 4, otherPartition: 2, loneCpu: 1 };
 
 const memoryPerCpuOf = ({ size }: JobSlice): number => size.memoryMiB / size.cpus;
 
@@ -30,6 +31,7 @@ export function offersOf(
       special.some((each) => isInPartition(each, node)) ? node.name : [],
     ),
   );
+  const loneCpus = nodesWithLoneCpu(deps.spec().linux?.nodes);
   return slices
     .filter(({ isOpen }) => isOpen)
     .map((slice) => {
@@ -41,7 +43,8 @@ export function offersOf(
         scarcity:
           (gpus > 0 ? SCARCITY.gpus : 0) +
           (memoryPerCpuOf(slice) > LARGE_MEMORY_FACTOR * usual ? SCARCITY.largeMemory : 0) +
-          (inSpecial.has(node) ? SCARCITY.otherPartition : 0),
+          (inSpecial.has(node) ? SCARCITY.otherPartition : 0) +
+          (loneCpus.has(node) ? SCARCITY.loneCpu : 0),
         keptPerGpu: gpus > 0 ? { cpus: keptCpusPerGpu, memoryMiB: keptMiB } : undefined,
         parts: 0,
       };
