@@ -65,7 +65,7 @@ const apiLayers = {
     'usage',
     'webhooks',
   ],
-  orchestration: ['failure', 'schedules', 'maintenance', 'refresh', 'plans', 'power'],
+  orchestration: ['schedules', 'maintenance', 'failure', 'refresh', 'plans', 'power'],
   courses: [],
   interactive: ['gateways', 'ports', 'applications', 'ssh', 'streams'],
   gateway: [],

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DrvmView, MaintenanceOutcome, NodeView, OperationView } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { NodeHealth } from '../../apps/api/src/orchestration/failure/node-health.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { startApi, type TestApi } from '../support/api.js';
@@ -117,6 +118,118 @@ describe('a drain that waits for room', () => {
     await rest('POST', `operations/${id}/cancel`);
     expect(await ended(id)).toMatchObject({ state: 'cancelled' });
     expect(await stateOf('node1')).toBe('up');
+  });
+});
+
+describe('the maintenance of all nodes', () => {
+  const REBOOT = { all: true, work: { kind: 'reboot' } };
+  const FAILS = [{ name: 'command', passed: false, detail: 'no network driver' }];
+  let rebooted: string[];
+  const statesOf = (operation) => outcomeOf(operation).map(({ state }) => state);
+  const nodeStates = () => Promise.all(['node1', 'node2', 'node3'].map(stateOf));
+  /** The DRVM may use no other node. */
+  async function block(name) {
+    await database.unrestricted.node.updateMany({ where: { name }, data: { traits: [name] } });
+    const request = { name: `on-${name}`, tenant: 'physics', cpu: 0.5, memoryMiB: 256, require: [name] };
+    return runningDrvm(cluster, admin, request);
+  }
+  beforeEach(() => {
+    rebooted = [];
+    for (const agent of nodes)
+      agent.reboot = () => {
+        rebooted.push(agent.name);
+        agent.bootId += '+';
+      };
+  });
+
+  test('goes on while a node waits, and takes that one when it is ready', async () => {
+    const blocker = await block('node2');
+    const { id } = await maintain(REBOOT);
+    await until(
+      'the others are back',
+      async () => rebooted.length === 2 && (await stateOf('node3')) === 'up',
+    );
+    expect(await stateOf('node2')).toBe('draining');
+    expect(await database.unrestricted.event.count({ where: { kind: 'maintenance.blocked' } })).toBe(1);
+    await rest('DELETE', `drvms/${blocker}`);
+    expect(await ended(id)).toMatchObject({ state: 'succeeded', error: null });
+    expect([rebooted, await nodeStates()]).toEqual([['node1', 'node3', 'node2'], Array(3).fill('up')]);
+  });
+
+  test('stops at a node that fails its health check, and returns the node that waited', async () => {
+    const blocker = await block('node1');
+    nodes[1]!.health = FAILS;
+    const { id } = await maintain({ all: true, work: { kind: 'none' } });
+    const failed = await ended(id);
+    expect(failed.error.message).toBe('node2 failed its health check: no network driver');
+    expect(statesOf(failed)).toEqual(['opened', 'drained', 'untouched']);
+    expect((await rest('GET', 'nodes/node2')).cordon.reason).toBe('no network driver');
+    nodes[1]!.health = [];
+    await ended((await rest('DELETE', `drvms/${blocker}`)).id);
+    await rest('POST', `operations/${id}/retry`);
+    expect(statesOf(await ended(id))).toEqual(Array(3).fill('done'));
+  });
+
+  test('leaves out a cordoned node, and returns one that was not empty in time', async () => {
+    await block('node1');
+    await rest('POST', 'nodes/node3/cordon', {});
+    const failed = await ended((await maintain({ ...REBOOT, drainWithinSeconds: 1 })).id);
+    expect(failed.error.message).toContain('node1 is not empty');
+    expect(failed.result.leftOut).toEqual([{ node: 'node3', state: 'cordoned' }]);
+    expect([rebooted, await nodeStates()]).toEqual([['node2'], ['up', 'up', 'drained']]);
+  });
+
+  test('takes no further node once one that it has returned fails', async () => {
+    nodes[1]!.reboot = async () => {
+      nodes[0]!.health = FAILS;
+      await api.app.get(NodeHealth, { strict: false }).check({ id: nodes[0]!.nodeId }, false);
+      nodes[1]!.bootId += '+';
+    };
+    const failed = await ended((await maintain(REBOOT)).id);
+    expect([failed.error.message, rebooted]).toEqual(['node1 has failed since its maintenance', ['node1']]);
+  });
+
+  test('believes no reboot without a new boot id, and reboots no node that is back in service', async () => {
+    nodes[0]!.reboot = () => rebooted.push('attempt');
+    const { id } = await maintain({ all: true, work: { kind: 'reboot', withinSeconds: 1 } });
+    expect((await ended(id)).error.message).toBe('node1 has not rebooted in time');
+    expect((await rest('GET', 'nodes/node1')).cordon.reason).toBe('its reboot failed');
+    await rest('POST', 'nodes/node1/uncordon');
+    await rest('POST', `operations/${id}/retry`);
+    expect((await ended(id)).error.message).toContain('node1 is no longer drained');
+    expect(rebooted).toEqual(['attempt']);
+  });
+
+  test('that is cancelled restores no node before its reboot is over', async () => {
+    nodes[0]!.reboot = () => rebooted.push('begun');
+    const { id } = await maintain(REBOOT);
+    await until('the command has run', () => rebooted.length > 0);
+    await rest('POST', `operations/${id}/cancel`);
+    await until('it rolls back', () =>
+      database.unrestricted.operationLog.count({ where: { text: 'rolling back' } }),
+    );
+    expect(await rest('GET', `operations/${id}/wait?timeoutSeconds=1`)).toMatchObject({ state: 'running' });
+    expect(await stateOf('node1')).toBe('drained');
+    nodes[0]!.bootId += '+';
+    expect(statesOf(await ended(id))).toEqual(['opened', 'untouched', 'untouched']);
+  });
+
+  test('is refused if a node cannot be rebooted, or the request makes no sense', async () => {
+    nodes[2]!.reboot = null;
+    await expect(maintain(REBOOT)).rejects.toThrow('no reboot command is set on node3');
+    await database.unrestricted
+      .$executeRaw`UPDATE node SET inventory = inventory || '{"hostId": "first-boot"}' WHERE name = 'node2'`;
+    await expect(maintain({ nodes: ['node1'], work: REBOOT.work })).rejects.toThrow(
+      'shares its host with node2',
+    );
+    for (const more of [
+      { nodes: ['node1'] },
+      { all: false },
+      { staysDrained: true },
+      { atLimit: 'end' },
+      { work: { kind: 'reboot', command: 'true' } },
+    ])
+      await expect(maintain({ ...REBOOT, ...more })).rejects.toMatchObject({ code: 'InvalidInput' });
   });
 });
 

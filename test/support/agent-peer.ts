@@ -50,6 +50,9 @@ export class AgentPeer {
   /** Called before a method does its work; what it throws is the answer, what it waits for delays it. */
   before: (method: AgentMethod, drvmId: string | undefined, params: unknown) => void | Promise<void> = () =>
     undefined;
+  bootId = 'first-boot';
+  /** Its reboot command. */
+  reboot: (() => unknown) | null = null;
   /** The result of its health check. */
   health: { name: string; passed: boolean; detail: string }[] = [];
   /** What its containers report. */
@@ -341,6 +344,11 @@ export class AgentPeer {
         return this.callFiles(AgentMethods[method].params.parse(raw).method);
       case 'node.shutdown':
         await this.shutdown();
+        return {};
+      case 'node.describeBoot':
+        return { bootId: this.bootId, canReboot: this.reboot !== null };
+      case 'node.reboot':
+        if (AgentMethods[method].params.parse(raw).bootId === this.bootId) await this.reboot?.();
         return {};
       case 'node.witness': {
         const { targets } = AgentMethods[method].params.parse(raw);

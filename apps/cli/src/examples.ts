@@ -121,6 +121,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'drvm rotate-keys': ['drvs drvm rotate-keys aula'],
   'drvm mend': ['drvs drvm mend aula'],
   'node maintain': [
+    'drvs node maintain --all --reboot --drain-within 8h --then end',
     'drvs node maintain node1 node2 node3 --rolling --run ./update.sh',
     'drvs node maintain node1 node2 --parallel 2 --power-cycle',
   ],

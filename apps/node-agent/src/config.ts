@@ -69,6 +69,12 @@ const Settings = z.object({
     ),
   /** Words of the command that switches this host off; without it the agent refuses to. */
   DRVS_SHUTDOWN: Words.optional(),
+  /** Reboots this host for a maintenance; without it the agent refuses to. */
+  DRVS_REBOOT: SiteCommand.optional(),
+  /** A file whose content changes with each boot. A relative path is in the data folder. */
+  DRVS_BOOT_ID_FILE: z.string().min(1).optional(),
+  /** The container image sets it, since its /usr is not the host's. */
+  DRVS_CONTAINERIZED: z.enum(['on', 'off']).default('off'),
   /** Words of a command that prints the watts drawn now. */
   DRVS_WATTS: Words.optional(),
   /** Where the kernel reports the processor's energy use. */
@@ -124,6 +130,9 @@ export interface AgentConfig {
   host: string;
   ports: PortRange;
   shutdown: readonly string[] | undefined;
+  reboot?: readonly string[];
+  bootIdFile?: string;
+  isContainerized?: boolean;
   watts: readonly string[] | undefined;
   powercap: string;
   devices: readonly DeclaredDevice[];
@@ -264,6 +273,9 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     host: settings.DRVS_HOST,
     ports: settings.DRVS_PORTS,
     shutdown: settings.DRVS_SHUTDOWN,
+    reboot: settings.DRVS_REBOOT,
+    bootIdFile: settings.DRVS_BOOT_ID_FILE && resolve(settings.DRVS_DATA, settings.DRVS_BOOT_ID_FILE),
+    isContainerized: settings.DRVS_CONTAINERIZED === 'on',
     watts: settings.DRVS_WATTS,
     powercap: settings.DRVS_POWERCAP,
     devices: settings.DRVS_DEVICES ?? [],

@@ -30,6 +30,7 @@ import { LOADER_VERSION } from './kinds.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
 import type { Log } from './log.js';
+import { REBOOT_COMMAND_MS, Reboot } from './power/reboot.js';
 import { DeviceAccess } from './supervisor/device-access.js';
 import { Drivers } from './supervisor/drivers.js';
 import { diskBytes } from './supervisor/drvm-store.js';
@@ -155,6 +156,10 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     drivers,
     jobHooks,
     health: new HealthCheck(checked, jobHooks, siteCommands, config.healthCommand),
+    reboot: new Reboot(
+      new SiteCommands(join(data.path, 'reboot-commands'), nodeName, REBOOT_COMMAND_MS),
+      config,
+    ),
     nvidiaNodes,
     imageJobs,
     environmentJobs: new EnvironmentJobs(join(data.path, 'environment-work'), pool, hierarchies),

@@ -115,6 +115,8 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     await supervisor.park(SHUTDOWN_GRACE_MS);
     await shutDownHost(config.shutdown, log);
   });
+  serve('node.describeBoot', () => parts.reboot.describe());
+  serve('node.reboot', ({ bootId }) => parts.reboot.from(bootId));
   serve('cluster.prepare', ({ authorityCertificate, number, nowMs }) =>
     membership.prepare(authorityCertificate, number, nowMs),
   );

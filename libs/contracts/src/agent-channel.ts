@@ -354,6 +354,14 @@ export const AgentMethods = {
    * An agent without such a command refuses: one that shares its host with others must never switch it off.
    */
   'node.shutdown': { params: z.object({}), result: z.object({}) },
+  /** `bootId` changes with each boot of the host. `canReboot`: the node's owner has set a reboot command. */
+  'node.describeBoot': {
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.object({ bootId: z.string().min(1).max(100), canReboot: z.boolean() }),
+  },
+  /** Runs that command to its end, unless the host is no longer in this boot. */
+  'node.reboot': { params: z.object({ bootId: z.string() }), result: z.object({}) },
   /** Tries to reach another node and says what it met at each address. Nothing is sent over a connection that opens. */
   'node.witness': {
     tags: ['routine'],

@@ -339,6 +339,12 @@ export const JobMethods = {
     params: z.object({ node: z.string() }),
     result: z.array(z.int()),
   },
+  /** Ends those of these tasks that are on the node. Their jobs are requeued, or cancelled if they do not allow that. */
+  'job.endTasksOn': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({ node: z.string(), pids: z.array(z.int()) }),
+    result: z.object({}),
+  },
   /** The pids of the tasks that `job.requeueOn` would end. */
   'job.previewRequeue': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },

@@ -65,7 +65,15 @@ export function operationTests() {
     const dialog = page.getByRole('dialog');
     const begin = dialog.getByRole('button', { name: /^Start/ });
     expect(await begin.isDisabled()).toBe(true);
+    const all = dialog.getByRole('checkbox', { name: 'All nodes' });
+    await all.check();
+    await dialog.getByRole('radio', { name: 'Reboot' }).check();
+    await dialog.getByRole('button', { name: 'Start on all nodes' }).click();
+    await dialog.getByText('no reboot command is set on node1').waitFor();
+    await keepScreenshot(page, 'maintenance-all-light-en');
+    await all.uncheck();
     await dialog.getByRole('checkbox', { name: 'node2' }).check();
+    await dialog.getByRole('checkbox', { name: 'Take each node when it is ready' }).check();
     await dialog.getByRole('radio', { name: 'Restore immediately' }).check();
     expect(await axeViolations(page)).toEqual([]);
     await begin.click();

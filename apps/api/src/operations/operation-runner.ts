@@ -349,13 +349,14 @@ class OperationRun {
     const siblings = new AbortController();
     const givesBack = this.rollbackMode === 'by-steps';
     const either = AbortSignal.any([this.shutdown, siblings.signal, ...(givesBack ? [] : [cancel])]);
-    await forEachConcurrently(STEPS_AT_ONCE, open, (step) =>
+    const run = (step: PlannedStep): Promise<void> =>
       this.#step(step, either, cancel).catch((error: unknown) => {
         // At a cancellation each step rolls back its own work, undisturbed.
         if (!cancel.aborted) siblings.abort(error);
         throw error;
-      }),
-    );
+      });
+    await (this.#executor.runPhase?.(open, run, this.#context, either) ??
+      forEachConcurrently(STEPS_AT_ONCE, open, run));
   }
 
   async #step(step: PlannedStep, signal: AbortSignal, cancel: AbortSignal): Promise<void> {

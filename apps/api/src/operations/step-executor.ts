@@ -52,6 +52,16 @@ export interface StepExecutor<Step extends PlannedStep = PlannedStep> {
   deadlineMs(step: Step): number;
   /** Idempotent: a step that was running at a crash is executed again. */
   perform(step: Step, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome>;
+  /**
+   * Executes the unfinished steps of a phase in an order that is only known at run time. It may leave steps pending.
+   * @returns undefined for the default, which is all steps concurrently
+   */
+  runPhase?(
+    steps: Step[],
+    run: (step: Step) => Promise<void>,
+    context: OperationContext,
+    signal: AbortSignal,
+  ): Promise<void> | undefined;
   /** The operation continues after this step has failed; a later step reports the failure. */
   mayFailAlone?(step: Step): boolean;
   /** Null when there is nothing to undo. */

@@ -2,7 +2,7 @@ import { parseDurationSeconds } from '@drvs/input';
 import { Option } from 'commander';
 import { usage } from '../failure.js';
 
-export type AtLimit = 'fail' | 'requeue' | 'save';
+export type AtLimit = 'fail' | 'requeue' | 'save' | 'end';
 
 export const drainWithinOption = (name: string): Option =>
   new Option(
@@ -13,8 +13,8 @@ export const drainWithinOption = (name: string): Option =>
 export const thenOption = (byDefault = 'fail'): Option =>
   new Option(
     '--then <action>',
-    `what to do with jobs that cannot move, at the time limit or without one at once (default: ${byDefault})`,
-  ).choices(['fail', 'requeue', 'save']);
+    `what to do with jobs that cannot move, at the time limit or without one at once; end saves what it can, and ends the other jobs, logins and tasks (default: ${byDefault})`,
+  ).choices(['fail', 'requeue', 'save', 'end']);
 
 export const maintenanceThenOption = (): Option => thenOption('save; with a time limit, fail');
 
@@ -30,7 +30,7 @@ export function drainLimit(
   atLimit: AtLimit | undefined,
   suspend?: boolean,
 ): { drainWithinSeconds?: number; atLimit?: AtLimit; suspend?: boolean } {
-  if (atLimit === 'requeue' && seconds === undefined)
-    throw usage('--then requeue needs a time limit for the drain', 'Give one, such as 8h.');
+  if ((atLimit === 'requeue' || atLimit === 'end') && seconds === undefined)
+    throw usage(`--then ${atLimit} needs a time limit for the drain`, 'Give one, such as 8h.');
   return { drainWithinSeconds: seconds, atLimit, suspend };
 }

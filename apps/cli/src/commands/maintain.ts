@@ -6,7 +6,7 @@ import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
-import type { Shell } from '../shell.js';
+import { assertSucceeded, type Shell } from '../shell.js';
 import {
   type AtLimit,
   drainLimit,
@@ -19,7 +19,18 @@ import { type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 /** Nodes that the API takes out of use at the same time. */
 const MAX_AT_ONCE = 16;
 
+const LEFT_AS = {
+  done: 'done',
+  closed: 'not done, cordoned',
+  drained: 'not done, drained',
+  opened: 'not done, in service',
+  untouched: 'not begun',
+};
+
 interface MaintainOptions {
+  all?: boolean;
+  whenReady?: boolean;
+  reboot?: boolean;
   rolling?: boolean;
   parallel?: number;
   run?: string;
@@ -38,17 +49,23 @@ export function registerMaintain(node: Command, shell: Shell): void {
   node
     .command('maintain')
     .description('drain nodes, run maintenance on them and restore them; one at a time with --rolling')
-    .argument('<nodes...>')
+    .argument('[nodes...]')
+    .option('--all', 'maintain all nodes that are in service, each when it is ready')
+    .option(
+      '--when-ready',
+      'take each node when it can be emptied, and go on with the others meanwhile; one at a time unless --parallel is given',
+    )
     .option('--rolling', 'restore each node before draining the next')
     .option('--parallel <nodes>', 'number of nodes to maintain at a time', parseAtOnce)
     .option(
       '--run <command>',
       'local shell command to run for each node, with its name in DRVS_NODE (default: prompt when the work is done)',
     )
+    .option('--reboot', 'reboot each node with the command that is set in its DRVS_REBOOT')
     .option('--power-cycle', 'power each node off and on as its maintenance')
     .option(
       '--within <duration>',
-      'how long each node waits for the work to be reported done (default: 1d)',
+      'how long each node waits for the work to be reported done (default: 1d), or may take to reboot (default: 30m)',
       parseDurationSeconds,
     )
     .option('-y, --yes', 'restore immediately, without prompting')
@@ -63,7 +80,8 @@ export function registerMaintain(node: Command, shell: Shell): void {
     .addOption(suspendOption())
     .action(async (nodes: string[], options: MaintainOptions) => {
       requireSense(nodes, options, shell.stdin.isTTY === true);
-      const atOnce = options.rolling ? 1 : (options.parallel ?? nodes.length);
+      const { all, whenReady } = options;
+      const atOnce = options.parallel ?? (options.rolling || all || whenReady ? 1 : nodes.length);
       if (atOnce > MAX_AT_ONCE)
         throw usage(
           `${atOnce} nodes at a time are too many`,
@@ -71,7 +89,8 @@ export function registerMaintain(node: Command, shell: Shell): void {
         );
       const operation = await shell.api.post('/maintenances', {
         body: {
-          nodes,
+          ...(all ? { all } : { nodes }),
+          whenReady,
           atOnce,
           work: workOf(options),
           mode: options.mode,
@@ -80,8 +99,12 @@ export function registerMaintain(node: Command, shell: Shell): void {
         },
       });
       if (options.wait === false) return shell.result(operation, ({ id }) => `${id}\n`);
-      const ended = await shell.follow(operation, (view) => work(shell, view, options));
-      const { nodes: done } = ended.result as MaintenanceOutcome;
+      const ended = await shell.awaitEnd(operation, (view) => work(shell, view, options));
+      const { nodes: done = [], leftOut = [] } = (ended.result ?? {}) as Partial<MaintenanceOutcome>;
+      for (const { node, state } of leftOut) shell.note(`${node} was left out: it was ${state}`);
+      if (ended.state !== 'succeeded')
+        for (const { node, state } of done) shell.note(`${node}: ${LEFT_AS[state]}`);
+      assertSucceeded(ended);
       shell.result(done, () => done.map(renderMaintained).join(''));
     });
 }
@@ -113,23 +136,30 @@ function stay(shell: Shell, id: string, nodes: readonly string[]): never {
 }
 
 function requireSense(nodes: readonly string[], options: MaintainOptions, isAsked: boolean): void {
+  if (options.all && nodes.length > 0)
+    throw usage('--all takes no names', 'Give --all or the nodes, not both.');
+  if (!options.all && nodes.length === 0) throw usage('no node is named', 'Name the nodes, or give --all.');
   if (new Set(nodes).size < nodes.length) throw usage('a node is named twice', 'Name each once.');
   if (options.rolling && options.parallel !== undefined && options.parallel !== 1)
     throw usage('--rolling is one at a time', 'Give --rolling or --parallel, not both.');
-  if (options.run !== undefined && options.powerCycle)
-    throw usage('--run and --power-cycle are mutually exclusive', 'Give one of them.');
-  const isSpecified =
-    options.run !== undefined || options.powerCycle || options.yes || options.wait === false;
+  const works = [
+    options.run !== undefined && '--run',
+    options.reboot && '--reboot',
+    options.powerCycle && '--power-cycle',
+  ].filter(Boolean);
+  if (works.length > 1) throw usage(`${works.join(' and ')} are mutually exclusive`, 'Give one of them.');
+  const isSpecified = works.length > 0 || options.yes || options.wait === false;
   if (isSpecified || isAsked) return;
   throw usage(
     'there is no terminal to confirm that the work is done',
-    'Give --run COMMAND, --power-cycle, --yes to restore at once, or --no-wait.',
+    'Give --run COMMAND, --reboot, --power-cycle, --yes to restore at once, or --no-wait.',
   );
 }
 
 type Work = RouteBody<'post', '/maintenances'>['work'];
 
-function workOf({ run: command, powerCycle, yes, within }: MaintainOptions): Work {
+function workOf({ run: command, reboot, powerCycle, yes, within }: MaintainOptions): Work {
+  if (reboot) return { kind: 'reboot', withinSeconds: within };
   if (powerCycle) return { kind: 'power-cycle' };
   if (yes && command === undefined) return { kind: 'none' };
   return { kind: 'wait', withinSeconds: within };

@@ -283,6 +283,8 @@ function agentPart(
       DRVS_CDI: settings.env.DRVS_CDI,
       DRVS_DEVICES: settings.env.DRVS_DEVICES,
       DRVS_HEALTH_COMMAND: settings.env.DRVS_HEALTH_COMMAND,
+      DRVS_REBOOT: settings.env.DRVS_REBOOT,
+      DRVS_BOOT_ID_FILE: settings.env.DRVS_BOOT_ID_FILE,
       DRVS_PROLOG: settings.env.DRVS_PROLOG,
       DRVS_EPILOG: settings.env.DRVS_EPILOG,
     });

@@ -87,8 +87,8 @@ export const UndoPlanMutation = graphql(`
 `);
 
 export const MaintainNodesMutation = graphql(`
-  mutation MaintainNodes($nodes: [String!]!, $atOnce: Int, $work: String, $drainWithinSeconds: Int, $atLimit: String, $suspend: Boolean, $staysDrained: Boolean) {
-    maintainNodes(nodes: $nodes, atOnce: $atOnce, work: $work, drainWithinSeconds: $drainWithinSeconds, atLimit: $atLimit, suspend: $suspend, staysDrained: $staysDrained) {
+  mutation MaintainNodes($nodes: [String!], $all: Boolean, $whenReady: Boolean, $atOnce: Int, $work: String, $drainWithinSeconds: Int, $atLimit: String, $suspend: Boolean, $staysDrained: Boolean) {
+    maintainNodes(nodes: $nodes, all: $all, whenReady: $whenReady, atOnce: $atOnce, work: $work, drainWithinSeconds: $drainWithinSeconds, atLimit: $atLimit, suspend: $suspend, staysDrained: $staysDrained) {
       id
     }
   }

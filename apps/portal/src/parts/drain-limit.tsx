@@ -7,7 +7,7 @@ import { type ReactNode, useState } from 'react';
 
 const MAX_HOURS = 168;
 
-type AtLimit = 'save' | 'requeue' | 'fail';
+type AtLimit = 'save' | 'requeue' | 'end' | 'fail';
 
 interface DrainLimit {
   drainWithinSeconds?: number;
@@ -22,7 +22,7 @@ export function useDrainLimit(): { limit: DrainLimit; fields: ReactNode } {
   const [chosen, setChosen] = useState<string>('save');
   const [suspend, setSuspend] = useInputState(false);
   const seconds = Math.round(Number(hours) * 3_600);
-  const choices: AtLimit[] = seconds > 0 ? ['save', 'requeue', 'fail'] : ['save', 'fail'];
+  const choices: AtLimit[] = seconds > 0 ? ['save', 'requeue', 'end', 'fail'] : ['save', 'fail'];
   const atLimit = choices.find((choice) => choice === chosen) ?? 'save';
   return {
     limit: { ...(seconds > 0 && { drainWithinSeconds: seconds }), atLimit, suspend },

@@ -40,7 +40,7 @@ export const ScheduleView = z
         mode: z.string().optional(),
         remove: z.boolean().optional(),
         withinSeconds: z.int().optional().describe('A drain waits this long for what cannot move yet'),
-        atLimit: z.string().optional().describe('Then: fail, requeue or save'),
+        atLimit: z.string().optional().describe('Then: fail, requeue, save or end'),
         suspend: z.boolean().optional().describe('Then it suspends the DRVMs that have nowhere to run'),
       })
       .describe('As the body of POST /api/v1/plans'),

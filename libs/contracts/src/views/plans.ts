@@ -198,6 +198,8 @@ export interface PlanOutcome {
 
 /** The result of a `node.maintain`, of each node in the order in which they were named. */
 export interface MaintenanceOutcome {
+  /** Of a maintenance of all nodes: those that were `cordoned`, `down` or `off` at its start. */
+  leftOut?: { node: string; state: string }[];
   nodes: {
     node: string;
     /** done; or as it was left: closed and not empty, drained, open again before its turn was over, or not begun. */

@@ -13,6 +13,7 @@ import { changeJobs, controlJobs } from './jobs/commands/job-control.js';
 import { requireOwnJobs } from './jobs/commands/job-rights.js';
 import { jobFilterFor } from './jobs/commands/job-visibility.js';
 import { type DrainDeps, planDrain } from './jobs/drain/drain-plan.js';
+import { endTasksOn } from './jobs/drain/end-tasks.js';
 import { historyMethods } from './jobs/history/history-methods.js';
 import { unknownJob } from './jobs/job-error.js';
 import type { Borrowing } from './jobs/loans/borrowing.js';
@@ -30,7 +31,9 @@ import type { SlurmDeps } from './slurm/invocation.js';
 
 const MAX_UNFIT_JOBS = 100;
 
-type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps & { meter: UsageMeter; borrowing: Borrowing };
+type JobMethodDeps = Parts<'files' | 'tasks'> &
+  SlurmDeps &
+  DrainDeps & { meter: UsageMeter; borrowing: Borrowing };
 
 export function jobMethods(
   deps: JobMethodDeps,
@@ -131,6 +134,7 @@ export function jobMethods(
       );
       return there.map(({ id }) => id);
     },
+    'job.endTasksOn': (params) => endTasksOn(deps, params).then(() => ({})),
     'job.reserve'({ key, durationMs, closed, arrivals }) {
       deps.scheduling.claims.set(key, { closed, arrivals }, durationMs);
       return {};

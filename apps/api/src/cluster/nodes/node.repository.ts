@@ -36,6 +36,9 @@ export const nodeRepository = {
   setMaintenanceAt: (tx: Transaction, id: string, maintenanceAt: Date | null): Promise<unknown> =>
     tx.node.updateMany({ where: { id }, data: { maintenanceAt } }),
 
+  setRebootUntil: (tx: Writer, id: string, rebootUntil: Date | null): Promise<unknown> =>
+    tx.node.updateMany({ where: { id }, data: { rebootUntil } }),
+
   create(tx: Writer, data: Prisma.NodeCreateInput): Promise<{ id: string }> {
     return tx.node.create({ data, select: { id: true } });
   },

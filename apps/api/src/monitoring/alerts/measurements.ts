@@ -42,7 +42,8 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
 const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificate.expiry'>, string>> = {
   'node.down': `SELECT 'node/' || name AS subject, NULL::text AS tenant_id,
     greatest(0, extract(epoch FROM now() - last_seen_at))::float8 AS value
-    FROM node WHERE last_seen_at IS NOT NULL AND wanted_state <> 'off'`,
+    FROM node WHERE last_seen_at IS NOT NULL AND wanted_state <> 'off'
+      AND (reboot_until IS NULL OR reboot_until < now())`,
   'node.cpu': ofNode('cpuMilli'),
   'node.memory': ofNode('memoryMiB'),
   'node.disk': ofNode('diskGiB'),

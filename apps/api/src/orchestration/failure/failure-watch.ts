@@ -3,7 +3,7 @@ import { Injectable, Logger } from '@nestjs/common';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
-import type { NodeFailure, NodePower, Prisma } from '../../gen/client.js';
+import type { NodeFailure, Prisma } from '../../gen/client.js';
 import { SYSTEM } from '../../platform/access/actor.js';
 import { LedgerSession } from '../../platform/background-jobs/ledger-session.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
@@ -58,6 +58,7 @@ const watched = {
   name: true,
   lastSeenAt: true,
   wantedState: true,
+  rebootUntil: true,
   power: true,
   failure: true,
   _count: { select: { slices: { where: { parking: null } } } },
@@ -285,6 +286,7 @@ function isHeard({ lastSeenAt, power }: WatchedNode, nowMs: number): boolean {
   return !isReadOff(power) && lastSeenAt !== null && nowMs - lastSeenAt.getTime() <= NODE_DOWN_AFTER_MS;
 }
 
-function isExpectedAway({ wantedState, power }: { wantedState: string; power: NodePower | null }): boolean {
+function isExpectedAway({ wantedState, power, rebootUntil }: WatchedNode): boolean {
+  if (rebootUntil !== null && rebootUntil.getTime() > Date.now()) return true;
   return wantedState === 'off' || (power !== null && OFF_ON_PURPOSE.has(power.state));
 }

@@ -7,8 +7,10 @@ import type { NodeJobOptions } from '../../platform/background-jobs/node-jobs.js
 import { DrainsService } from '../plans/drains.service.js';
 import { nameStay, reasonIn } from '../plans/stay-texts.js';
 import { DrainWaits } from './drain-waits.js';
+import { HealthGate } from './health-gate.js';
 import { type MaintenanceStep } from './maintenance-steps.js';
-import { type MaintainedNode, measuresOf } from './maintenance-work.js';
+import { earlyMeasuresOf, type MaintainedNode, measuresOf, needsTimeLimit } from './maintenance-work.js';
+import type { Turn } from './ready-order.js';
 import {
   actorOf,
   BUSY_PAUSE_MS,
@@ -24,7 +26,7 @@ import { UpgradeSteps } from './upgrade-steps.js';
 
 const MAX_RECHECKS = 2;
 const TRANSIENT_RETRY_MS = 60_000;
-/** For requeued jobs to end, after SIGTERM and then SIGKILL. */
+/** For requeued jobs and ended tasks to exit, after SIGTERM and then SIGKILL. */
 const REQUEUE_MS = 90_000;
 /** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
 const UPGRADE_DRAIN_ATTEMPTS = 12;
@@ -39,16 +41,19 @@ export class DrainStep {
     private readonly upgrades: UpgradeSteps,
     private readonly waits: DrainWaits,
     private readonly support: StepSupport,
+    private readonly gate: HealthGate,
   ) {}
 
+  /** @param turn is given up while the node waits. @throws the reason of its `stopped` */
   perform(
     node: MaintainedNode,
     step: MaintenanceStep,
     context: OperationContext,
     options: NodeJobOptions,
+    turn?: Turn,
   ): Promise<StepOutcome> {
     return step.waitsMs
-      ? this.#drainWithin(node, step, context, options)
+      ? this.#drainWithin(node, step, context, options, turn)
       : this.#drain(node, step, context, options);
   }
 
@@ -100,11 +105,12 @@ export class DrainStep {
     isAtLimit: boolean,
   ): Promise<{ id: string }> {
     const work = workOf(context);
-    const allowed = isAtLimit ? measuresOf(work) : {};
+    const allowed = isAtLimit ? measuresOf(work) : earlyMeasuresOf(work);
     // Nobody waits for a node that cannot be emptied anyway. An upgrade gains from each DRVM that leaves.
     const measures =
       work.upgrade || (await this.waits.blockersOf(node, allowed))?.length === 0 ? allowed : {};
-    const leavesGpus = work.drainWithinSeconds !== undefined || allowed.saveJobs || allowed.suspend;
+    const leavesGpus =
+      work.drainWithinSeconds !== undefined || work.whenReady || allowed.saveJobs || allowed.suspend;
     return this.drains.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
       ...measures,
       leavesGpus,
@@ -129,12 +135,14 @@ export class DrainStep {
     { position, waitsMs = 0 }: MaintenanceStep,
     context: OperationContext,
     { signal }: NodeJobOptions,
+    turn?: Turn,
   ): Promise<StepOutcome> {
     const { operationId, log } = context;
+    const waiting = turn ? AbortSignal.any([signal, turn.stopped]) : signal;
     const cause = causeOf(context, position);
     const work = workOf(context);
     const { upgrade, atLimit } = work;
-    const measures = measuresOf(work);
+    const [measures, early] = [measuresOf(work), earlyMeasuresOf(work)];
     const limitMs = (await this.support.begunAt(operationId, position)) + waitsMs;
     let untilMs = limitMs;
     let isAtLimit = false;
@@ -142,19 +150,23 @@ export class DrainStep {
       isAtLimit = Date.now() >= limitMs;
       return this.#beginDrain(node, cause, context, isAtLimit);
     };
-    let mayRequeue = atLimit === 'requeue';
+    let mayClear = needsTimeLimit(atLimit);
     let id = await this.support.childOf(cause, operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
       return { skipped: 'it has no container that a drain can replace' };
     for (let logged = '', rechecks = 0; ; id = null) {
       const deadline = new Deadline(Math.max(untilMs - Date.now(), UPGRADE_AWAY_MS));
-      if (id === null) await this.support.untilUp(node, deadline, signal);
-      const before = await this.waits.observe(node);
+      if (id === null) await this.support.untilUp(node, deadline, waiting);
+      if (turn && id === null) await this.#takeTurn(node, turn, context, signal);
+      const before = await this.waits.observe(node, early);
       const child = await this.support.ended(
         id ?? (await this.support.begin(begin, deadline, context, signal)),
         signal,
       );
-      if (child.state === 'succeeded') return { output: childOutput(child) };
+      if (child.state === 'succeeded') {
+        if (turn) await this.#takeTurn(node, turn, context, signal);
+        return { output: childOutput(child) };
+      }
       if (child.state !== 'failed' || child.result === null || (child.lostProcesses as unknown[]).length > 0)
         throw notDone(`${node.name} could not be drained`, child);
       await this.waits.requireCordoned(node);
@@ -163,14 +175,16 @@ export class DrainStep {
       if (Date.now() < untilMs) {
         if (String(summary) !== logged) log(msg`waits for ${summary}`);
         logged = String(summary);
+        if (untilMs === limitMs) turn?.release();
         await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
         // A slice that was busy, or a move that failed, shows in no check.
         const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
         await this.waits.untilChanged(
           node,
           before,
+          early,
           isTransient ? Math.min(untilMs, Date.now() + TRANSIENT_RETRY_MS) : untilMs,
-          signal,
+          waiting,
         );
         continue;
       }
@@ -178,19 +192,53 @@ export class DrainStep {
       if (!isAtLimit && (measures.saveJobs || measures.suspend)) continue;
       const blockers = await this.#blockersAfter(child, node, context);
       if (blockers?.length === 0 && ++rechecks <= MAX_RECHECKS) continue;
-      if (mayRequeue && !(await this.waits.wouldRequeueHelp(node, measures))) {
-        log(msg`no job is requeued, since ${node.name} could not be emptied even then`);
-        mayRequeue = false;
-      }
-      const requeued = mayRequeue ? await this.waits.requeue(node) : [];
-      for (const line of requeued) log(line);
-      mayRequeue = false;
-      if (requeued.length > 0) untilMs = Date.now() + REQUEUE_MS;
+      const hasCleared = mayClear && (await this.#clear(node, context, new Date(limitMs), waiting));
+      mayClear = false;
+      if (hasCleared) untilMs = Date.now() + REQUEUE_MS;
       else if (upgrade) return { output: childOutput(child) };
       else throw notEmpty(node, context, joinMessages(blockers ?? [], ', ') || summary, stays);
     }
   }
+
+  async #takeTurn(
+    node: MaintainedNode,
+    turn: Turn,
+    context: OperationContext,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const hasWaited = !turn.isHeld;
+    await turn.take(signal);
+    if (hasWaited) await this.waits.requireCordoned(node);
+    turn.stopFor(await this.gate.findRelapse(context));
+  }
+
+  /** Requeues or ends what is left at the limit, but only if that empties the node. @returns whether it has */
+  async #clear(
+    node: MaintainedNode,
+    context: OperationContext,
+    limit: Date,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const work = workOf(context);
+    const measures = measuresOf(work);
+    let lines: Localizable[] = [];
+    if (work.atLimit === 'end') {
+      await this.waits.tellOwners(node, context.operationId, limit, work);
+      const tasks = await this.waits.tasksToEnd(node, measures);
+      signal.throwIfAborted();
+      if (tasks) lines = await this.waits.end(node, tasks);
+      else context.log(msg`no task is ended, since ${node.name} could not be emptied even then`);
+    } else if (await this.waits.wouldRequeueHelp(node, measures)) {
+      signal.throwIfAborted();
+      lines = await this.waits.requeue(node);
+    } else context.log(msg`no job is requeued, since ${node.name} could not be emptied even then`);
+    for (const line of lines) context.log(line);
+    return lines.length > 0;
+  }
 }
+
+/** Nothing has gone wrong on the node: it only could not be emptied. */
+export const isNotEmpty = (error: unknown): boolean => DrvsError.from(error).details?.stays !== undefined;
 
 const notEmpty = (
   node: MaintainedNode,

@@ -9,7 +9,7 @@ import {
   msg,
   reviveMessage,
 } from '@drvs/contracts';
-import { Deadline } from '@drvs/drvmm-core/async';
+import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { DrainMeasures } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -23,17 +23,23 @@ import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import type { PreviewOptions } from '../plans/drain-preview.js';
 import { DrainPreviewService } from '../plans/drain-preview.service.js';
 import { nameTasks, nameWith, reasonIn } from '../plans/stay-texts.js';
-import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
+import { earlyMeasuresOf, type MaintainedNode, type MaintenanceWork } from './maintenance-work.js';
 
 /** A check reads every task on the node, so the pause between two grows with the wait. */
 const POLL = { leastMs: 2_000, mostMs: 30_000, ofWait: 0.1 };
 /** Only a move shows whether some obstacles have gone, and it pauses the task. */
 const RETRY_ANYWAY_MS = 600_000;
 const MAX_TASKS_NAMED = 10;
+/** To find the tasks with an obstacle, then the rest of a slice that still stays, and to confirm the result. */
+const MAX_PREVIEWS = 3;
+const ENDED_AT_ONCE = 16;
+/** Above the time that a primary gives its tasks to exit. */
+const END_TIMEOUT_MS = 60_000;
 const AT_LIMIT = {
   fail: '',
   requeue: 'Batch jobs that are still there then are requeued, and run again from their beginning.',
   save: 'Jobs that are still there then are saved, and continue when there is room.',
+  end: 'Jobs that are still there then are saved if possible, and otherwise requeued or cancelled. Logins and other tasks that cannot move are ended, and lose their files in /tmp.',
 };
 const SUSPENSION = 'If the DRVM has nowhere else to run then, it is suspended until the node returns.';
 
@@ -77,6 +83,7 @@ export class DrainWaits {
   async untilChanged(
     node: MaintainedNode,
     before: DrainPreviewView | null,
+    measures: DrainMeasures,
     untilMs: number,
     signal: AbortSignal,
   ): Promise<void> {
@@ -84,7 +91,7 @@ export class DrainWaits {
     while (!retry.hasPassed && Date.now() < untilMs) {
       const pauseMs = Math.min(POLL.mostMs, Math.max(POLL.leastMs, POLL.ofWait * (Date.now() - beganMs)));
       await delay(Math.min(pauseMs, untilMs - Date.now()), undefined, { signal });
-      const now = await this.observe(node);
+      const now = await this.observe(node, measures);
       await this.requireCordoned(node);
       if (now && (before === null || markOf(now) !== markOf(before))) return;
     }
@@ -95,9 +102,10 @@ export class DrainWaits {
     node: MaintainedNode,
     operation: string,
     until: Date,
-    { atLimit = 'fail', suspend }: MaintenanceWork,
+    work: MaintenanceWork,
   ): Promise<void> {
-    for (const drvm of (await this.observe(node))?.drvms ?? []) {
+    const { atLimit = 'fail', suspend } = work;
+    for (const drvm of (await this.observe(node, earlyMeasuresOf(work)))?.drvms ?? []) {
       const where = {
         kind: 'maintenance.blocked',
         drvmId: drvm.id,
@@ -162,6 +170,54 @@ export class DrainWaits {
     for (const { id, dvos } of await this.#runningOn(node))
       if (capabilitiesOf(dvos).slurmJobs) without.set(id, await this.#requeueablePids(id, node.name));
     return (await this.observe(node, { ...measures, without }))?.isComplete ?? false;
+  }
+
+  /** By DRVM id, the tasks that must end for the node to become empty. Null if it would not become empty even then. */
+  async tasksToEnd(node: MaintainedNode, measures: DrainMeasures): Promise<Map<string, number[]> | null> {
+    const without = new Map<string, number[]>();
+    for (const { id, dvos } of await this.#runningOn(node)) {
+      if (!capabilitiesOf(dvos).slurmJobs) continue;
+      // The preview does not know the obstacles that only the last attempt has found.
+      const reply = await this.agents.containerCall(id, 'primary', 'process.list', {}).catch(fallback(null));
+      if (reply === null) return null;
+      without.set(
+        id,
+        reply.result.flatMap((row) => (row.node === node.name && row.pinned ? row.pid : [])),
+      );
+    }
+    for (let round = 0; round < MAX_PREVIEWS; round++) {
+      const preview = await this.observe(node, { ...measures, without });
+      if (!preview || preview.isComplete) return preview && without;
+      for (const { id, stays, tasks } of preview.drvms) {
+        const stuck = tasks.filter(({ obstacle }) => obstacle !== null);
+        // No task has an obstacle of its own if the whole slice finds no compatible CPU.
+        const ending = stuck.length > 0 ? stuck : tasks.filter(({ to }) => to === null);
+        if (stays) without.get(id)?.push(...ending.map(({ pid }) => pid));
+      }
+    }
+    return null;
+  }
+
+  /** @returns a line about each DRVM whose tasks were ended */
+  async end(node: MaintainedNode, tasks: ReadonlyMap<string, number[]>): Promise<Localizable[]> {
+    const lines: Localizable[] = [];
+    await forEachConcurrently(ENDED_AT_ONCE, await this.#runningOn(node), async ({ id, name }) => {
+      const pids = tasks.get(id) ?? [];
+      if (pids.length === 0) return;
+      try {
+        await this.agents.containerCall(
+          id,
+          'primary',
+          'job.endTasksOn',
+          { node: node.name, pids },
+          { timeoutMs: END_TIMEOUT_MS },
+        );
+        lines.push(msg`${name}: ended task ${pids.join(', ')}`);
+      } catch (error) {
+        lines.push(msg`${name}: no task was ended: ${messageOf(error)}`);
+      }
+    });
+    return lines;
   }
 
   /** None if the primary does not respond. */

@@ -12,7 +12,7 @@ import {
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
-import { OCCUPYING } from '../../cluster/nodes/node-view.js';
+import { nodeState, OCCUPYING } from '../../cluster/nodes/node-view.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import type { OperationStep } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
@@ -31,7 +31,8 @@ import { Database, type Transaction, toJson } from '../../platform/database/data
 import { recordEvent } from '../../platform/events/record-event.js';
 import { leftBusy } from '../plans/departures.js';
 import { DrainsService } from '../plans/drains.service.js';
-import { DrainStep } from './drain-step.js';
+import { DrainStep, isNotEmpty } from './drain-step.js';
+import { HealthGate } from './health-gate.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import {
   DEADLINE_MS,
@@ -40,6 +41,8 @@ import {
   maintenanceSteps,
 } from './maintenance-steps.js';
 import { type MaintainedNode, maintenanceOf, WorkConfirmations } from './maintenance-work.js';
+import { ReadyNodes } from './ready-nodes.js';
+import { RebootStep } from './reboot-step.js';
 import { SavedJobsCheck } from './saved-jobs-check.js';
 import {
   actorOf,
@@ -82,6 +85,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     private readonly drain: DrainStep,
     private readonly support: StepSupport,
     private readonly savedJobs: SavedJobsCheck,
+    private readonly readyNodes: ReadyNodes,
+    private readonly reboot: RebootStep,
+    private readonly gate: HealthGate,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -96,8 +102,17 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     return DEADLINE_MS[action] + waitsMs;
   }
 
-  mayFailAlone({ action }: MaintenanceStep): boolean {
-    return action !== 'maintain-close' && action !== 'maintain-conclude';
+  mayFailAlone({ action, whenReady = false }: MaintenanceStep): boolean {
+    return action === 'maintain-close' ? whenReady : action !== 'maintain-conclude';
+  }
+
+  runPhase(
+    [first]: MaintenanceStep[],
+    run: (step: MaintenanceStep) => Promise<void>,
+    context: OperationContext,
+    signal: AbortSignal,
+  ): Promise<void> | undefined {
+    return first?.whenReady ? this.readyNodes.runAll(run, context, signal) : undefined;
   }
 
   awaitedNodes(operation: OperationWithSteps): string[] {
@@ -118,11 +133,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     if (failed !== null) return { skipped: msg`the step "${failed.name}" failed` };
     switch (step.action) {
       case 'maintain-drain':
-        return this.drain.perform(node, step, context, options);
+        return this.#drain(node, step, context, options);
       case 'maintain-work':
-        return workOf(context).work.kind === 'wait'
-          ? this.#await(node, step, context, options)
-          : this.#cycle(node, context, options);
+        return this.#work(node, step, context, options);
       case 'maintain-restore':
         return this.#restore(node, step, context, options);
       default:
@@ -144,6 +157,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         if (restore && rows[restore.position]?.state === 'succeeded') continue;
         for (const step of own) await this.support.endChild(causeOf(context, step.position), context, signal);
         try {
+          const work = own.find(({ action }) => action === 'maintain-work');
+          if (work && (await this.reboot.awaitIfBegun(node, work.position, context, signal)))
+            await this.gate.requireHealthy(node, context, signal);
           await this.#bringBack(node, context, signal);
           undone.push(...own.map(({ position }) => position));
         } catch (error) {
@@ -171,22 +187,70 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
 
   /** Nodes that are closed already are left so, and are not opened on the way back. */
   async #close({ nodes, position }: MaintenanceStep, context: OperationContext): Promise<StepOutcome> {
-    await this.#requireNoneFailed(context, position);
+    const turn = this.readyNodes.turnOf(context, nodes[0]!);
+    if (!turn) await this.#requireNoneFailed(context, position);
+    const relapse = await this.gate.findRelapse(context);
+    turn?.stopFor(relapse);
+    if (relapse) throw relapse;
     const rows = await this.database.unrestricted.node.findMany({
       where: { id: { in: nodes.map(({ id }) => id) } },
-      select: { id: true, wantedState: true, cordon: true },
+      select: { id: true, wantedState: true, cordon: true, lastSeenAt: true },
       orderBy: { id: 'asc' },
     });
     const gone = nodes.find(({ id }) => !rows.some((row) => row.id === id));
     if (gone) throw new DrvsError('NotFound', msg`${gone.name} was removed meanwhile`);
+    if (turn && nodeState(rows[0]!, 0, Date.now()) !== 'up')
+      throw new DrvsError(
+        'StateConflict',
+        msg`${nodes[0]!.name} was passed over, since it is not in service`,
+      );
     const closed = rows.filter(({ wantedState }) => wantedState === 'active').map(({ id }) => id);
     return {
       output: { closed },
       settle: async (tx) => {
         for (const { id, wantedState, cordon: reason } of rows)
-          if (wantedState === 'active' || reason) await cordon(tx, id, context.requestedBy);
+          if (wantedState === 'active' || reason)
+            await cordon(tx, id, context.requestedBy, turn && msg`maintenance`);
       },
     };
+  }
+
+  /** Where nodes are taken when they are ready, one that is given up before its work returns to service. */
+  async #drain(
+    node: MaintainedNode,
+    step: MaintenanceStep,
+    context: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const turn = this.readyNodes.turnOf(context, node);
+    try {
+      return await this.drain.perform(node, step, context, options, turn);
+    } catch (error) {
+      if (!turn || options.signal.aborted || !(turn.stopped.aborted || isNotEmpty(error))) throw error;
+      await this.#bringBack(node, context, options.signal, `${causeOf(context, step.position)}.undo`);
+      if (error instanceof DrvsError) throw error;
+      return { skipped: msg`the maintenance has stopped` };
+    }
+  }
+
+  async #work(
+    node: MaintainedNode,
+    step: MaintenanceStep,
+    context: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const { work, upgrade } = workOf(context);
+    try {
+      if (work.kind === 'reboot')
+        return await this.reboot.perform(node, step.position, context, options.signal);
+      return await (work.kind === 'wait'
+        ? this.#await(node, step, context, options)
+        : this.#cycle(node, context, options));
+    } catch (error) {
+      const reason = work.kind === 'reboot' ? msg`its reboot failed` : msg`its maintenance failed`;
+      if (!options.signal.aborted && !upgrade) await this.gate.keepCordoned(node, context, reason);
+      throw error;
+    }
   }
 
   async #await(
@@ -275,13 +339,10 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   ): Promise<StepOutcome> {
     if (workOf(context).upgrade && !(await this.#hasCordoned(node, context)))
       return { skipped: 'it was cordoned before the upgrade' };
-    const child = await this.#restored(
-      node,
-      causeOf(context, position),
-      new Deadline(withinMs),
-      context,
-      signal,
-    );
+    const deadline = new Deadline(withinMs);
+    await this.support.untilUp(node, deadline, signal);
+    await this.gate.requireHealthy(node, context, signal);
+    const child = await this.#restored(node, causeOf(context, position), deadline, context, signal);
     return { output: childOutput(child) };
   }
 
@@ -424,12 +485,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
 
   async #outcome(context: OperationContext): Promise<MaintenanceOutcome> {
     const { steps, rows } = await this.#walked(context);
-    const { nodes } = workOf(context);
+    const { nodes, leftOut, whenReady } = workOf(context);
     const now = await this.database.unrestricted.node.findMany({
       where: { id: { in: nodes.map(({ id }) => id) } },
       select: { id: true, wantedState: true, _count: { select: { slices: { where: OCCUPYING } } } },
     });
     return {
+      ...(leftOut?.length && { leftOut: leftOut.map(({ name, state }) => ({ node: name, state })) }),
       nodes: nodes.map((node) => {
         const own = (action: MaintenanceAction): OperationStep | undefined => {
           const step = steps.find(
@@ -448,7 +510,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         return {
           node: node.name,
           state: isDone ? ('done' as const) : hasBegun ? (left as 'drained') : ('untouched' as const),
-          reason: about.find(({ state }) => state === 'failed')?.error ?? null,
+          reason:
+            [...(whenReady ? [own('maintain-close')!] : []), ...about].find(({ state }) => state === 'failed')
+              ?.error ?? null,
           drained: outcomeOfStep(own('maintain-drain')),
           restored: outcomeOfStep(own('maintain-restore')),
         };
@@ -456,9 +520,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     };
   }
 
-  async #bringBack(node: MaintainedNode, context: OperationContext, signal: AbortSignal): Promise<void> {
+  async #bringBack(
+    node: MaintainedNode,
+    context: OperationContext,
+    signal: AbortSignal,
+    cause = `${context.operationId}.undo.${node.id}`,
+  ): Promise<void> {
     const deadline = new Deadline(WAY_BACK_MS);
-    const cause = `${context.operationId}.undo.${node.id}`;
     context.log(msg`${node.name} is restored`);
     const row = await this.database.unrestricted.node.findUnique({ where: { id: node.id } });
     if (!row) throw new DrvsError('NotFound', msg`${node.name} was removed meanwhile`);

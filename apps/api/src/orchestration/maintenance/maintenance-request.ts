@@ -1,9 +1,9 @@
 import { RESTORE_MODES } from '@drvs/contracts';
 import { z } from 'zod';
 import { AllowUnprotected } from '../plans/plan-request.js';
-import { DrainLimit, NodeWork, WithinSeconds } from './maintenance-work.js';
+import { DrainLimit, NodeWork, needsTimeLimit, WithinSeconds } from './maintenance-work.js';
 
-const MAX_NODES = 1_000;
+export const MAX_NODES = 1_000;
 /** Out of use at the same time: as many steps as an operation does side by side. */
 const MAX_AT_ONCE = 16;
 const MAX_FAILURE_LENGTH = 500;
@@ -16,13 +16,20 @@ const hasLimit = ({
 }: {
   atLimit?: string;
   drainWithinSeconds?: number;
-}): boolean => atLimit !== 'requeue' || drainWithinSeconds !== undefined;
+}): boolean => !needsTimeLimit(atLimit) || drainWithinSeconds !== undefined;
 const NEEDS_LIMIT = { path: ['atLimit'], message: 'atLimit needs drainWithinSeconds' };
 
 export const MaintenanceRequest = z
   .strictObject({
     /** In the order in which they are maintained. */
-    nodes: z.array(NodeReference).min(1).max(MAX_NODES),
+    nodes: z.array(NodeReference).min(1).max(MAX_NODES).optional(),
+    all: z.boolean().optional().describe('Instead of `nodes`: all nodes that are in service'),
+    whenReady: z
+      .boolean()
+      .optional()
+      .describe(
+        'Take each node when it can be emptied, and go on with the others meanwhile. It is the default with `all`. Without `drainWithinSeconds`, a node waits for up to a week',
+      ),
     /** So many at a time: they are drained, then worked on side by side, then restored; then come the next. */
     atOnce: z.int().min(1).max(MAX_AT_ONCE).default(1),
     /** What is done to each node that is empty; by default somebody is waited for, a day at most. */
@@ -33,7 +40,15 @@ export const MaintenanceRequest = z
     staysDrained: z.boolean().optional().describe('Only drain the nodes: no work follows, and no restore'),
   })
   .refine(hasLimit, NEEDS_LIMIT)
-  .refine(({ nodes }) => new Set(nodes).size === nodes.length, {
+  .refine(({ nodes, all = false }) => all === (nodes === undefined), {
+    path: ['nodes'],
+    message: 'give either nodes or all',
+  })
+  .refine(({ all, whenReady, staysDrained }) => !(staysDrained && (all || whenReady)), {
+    path: ['staysDrained'],
+    message: 'staysDrained cannot be combined with all or whenReady',
+  })
+  .refine(({ nodes = [] }) => new Set(nodes).size === nodes.length, {
     path: ['nodes'],
     message: 'a node is named twice',
   });

@@ -1,6 +1,6 @@
 import { type Localizable, msg } from '@drvs/contracts';
 import type { PlannedStep } from '../../operations/operation-plan.js';
-import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
+import { MAX_WAIT_SECONDS, type MaintainedNode, type MaintenanceWork } from './maintenance-work.js';
 
 export const DEADLINE_MS = {
   'maintain-close': 60_000,
@@ -21,11 +21,14 @@ export interface MaintenanceStep extends PlannedStep<MaintenanceAction> {
   drvmId?: string;
   /** Of a drain that waits for what cannot move yet. */
   waitsMs?: number;
+  /** Its phase is ordered at run time. */
+  whenReady?: boolean;
 }
 
 /**
  * Group after group of nodes: a group is closed whole, so that nothing moves from one of its nodes to another; drained
  * and restored one by one, because each of these plans counts on the rest of the cluster; and worked on side by side.
+ * With `whenReady`, each node is a group, and all are in one phase, whose order ready-order.ts decides.
  */
 export function maintenanceSteps({
   nodes,
@@ -33,10 +36,12 @@ export function maintenanceSteps({
   work,
   upgrade,
   staysDrained,
-  drainWithinSeconds,
+  whenReady,
+  drainWithinSeconds = whenReady ? MAX_WAIT_SECONDS : undefined,
 }: MaintenanceWork): MaintenanceStep[] {
   const steps: MaintenanceStep[] = [];
   let phase = 0;
+  const [groupSize, phaseStep] = whenReady ? [1, 0] : [atOnce, 1];
   const add = (
     action: MaintenanceAction,
     name: Localizable,
@@ -45,7 +50,17 @@ export function maintenanceSteps({
   ): void => {
     const waitsMs =
       action === 'maintain-drain' && drainWithinSeconds ? drainWithinSeconds * 1_000 : undefined;
-    steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about, drvmId, waitsMs });
+    steps.push({
+      position: steps.length,
+      phase,
+      action,
+      name,
+      slice: null,
+      nodes: about,
+      drvmId,
+      waitsMs,
+      whenReady: whenReady && about.length > 0,
+    });
   };
   type Stage = (
     action: MaintenanceAction,
@@ -54,15 +69,15 @@ export function maintenanceSteps({
   ) => void;
   const sideBySide: Stage = (action, nameOf, group) => {
     for (const node of group) add(action, nameOf(node.name), [node]);
-    phase++;
+    phase += phaseStep;
   };
   const oneByOne: Stage = (action, nameOf, group) => {
     for (const node of group) sideBySide(action, nameOf, [node]);
   };
-  for (let first = 0; first < nodes.length; first += atOnce) {
-    const group = nodes.slice(first, first + atOnce);
+  for (let first = 0; first < nodes.length; first += groupSize) {
+    const group = nodes.slice(first, first + groupSize);
     add('maintain-close', msg`cordon ${group.map(({ name }) => name).join(', ')}`, group);
-    phase++;
+    phase += phaseStep;
     oneByOne('maintain-drain', (node) => msg`drain ${node}`, group);
     if (staysDrained) continue;
     if (upgrade)
@@ -71,9 +86,11 @@ export function maintenanceSteps({
       sideBySide('maintain-work', (node) => msg`wait until the work on ${node} is done`, group);
     if (work.kind === 'power-cycle')
       sideBySide('maintain-work', (node) => msg`switch ${node} off and on again`, group);
+    if (work.kind === 'reboot') sideBySide('maintain-work', (node) => msg`reboot ${node}`, group);
     oneByOne('maintain-restore', (node) => msg`restore ${node}`, group);
     sideBySide('maintain-check', (node) => msg`wait until ${node} is healthy`, group);
   }
+  if (whenReady) phase++;
   for (const { id, name } of upgrade?.restarts ?? []) {
     add('maintain-restart', msg`restart ${name}`, [], id);
     phase++;

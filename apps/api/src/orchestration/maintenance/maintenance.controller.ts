@@ -16,7 +16,7 @@ export class MaintenanceController {
     summary: 'Run rolling maintenance: drain, service and restore nodes, a given number at a time',
     description:
       'With the work `wait`, the operation lists the nodes that are ready for manual work in `awaits`, and ' +
-      'resumes on `operations/{id}/continue`.',
+      'resumes on `operations/{id}/continue`. With `reboot`, each agent runs the command in its DRVS_REBOOT.',
     ...STARTS_OPERATION,
     problems: ['NotFound', 'StateConflict', 'OperationUnderWay'],
   })

@@ -33,7 +33,7 @@ export class MaintenanceResolver {
 
   @Mutation(() => Operation, {
     description:
-      'Drains, services and restores nodes, a given number at a time. work: wait, power-cycle or none',
+      'Drains, services and restores nodes, a given number at a time. work: wait, reboot, power-cycle or none',
   })
   maintainNodes(
     @Changer() actor: Actor,

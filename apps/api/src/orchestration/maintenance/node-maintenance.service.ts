@@ -11,8 +11,9 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { PlanWork } from '../plans/plan-work.js';
 import { awaitedOf } from './maintenance-awaits.js';
-import type { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
+import { type ContinueRequest, MAX_NODES, type MaintenanceRequest } from './maintenance-request.js';
 import { type MaintenanceWork, maintenanceOf, measuresOf } from './maintenance-work.js';
+import { RebootStep } from './reboot-step.js';
 
 /** Each waits in a place of the queue for as long as people take. */
 const MAX_IN_PROGRESS = 16;
@@ -24,15 +25,43 @@ export class NodeMaintenance {
     private readonly database: Database,
     private readonly operations: OperationsService,
     private readonly power: PowerService,
+    private readonly reboots: RebootStep,
     private readonly audit: AuditService,
   ) {}
 
   /**
-   * @throws DrvsError StateConflict for a node that is not up, or that is to be switched and has no driver;
+   * @throws DrvsError StateConflict for a node that is not up, or that is to be switched or rebooted and cannot be;
    * OperationUnderWay when one of them is being maintained already
    */
-  async begin(actor: Actor, { nodes, ...request }: MaintenanceRequest): Promise<OperationView> {
+  async begin(actor: Actor, { nodes, all, ...request }: MaintenanceRequest): Promise<OperationView> {
     requirePermission(actor, 'node:write');
+    const chosen = nodes ? { nodes: await this.#named(actor, nodes) } : await this.#inService();
+    if (request.work.kind === 'power-cycle') await this.#requireDrivers(chosen.nodes);
+    if (request.work.kind === 'reboot') await this.reboots.requirePossible(chosen.nodes);
+    return this.accept(actor, { ...request, ...chosen, whenReady: request.whenReady ?? all });
+  }
+
+  /** Somebody may be working on a cordoned node, so it is left out like one that is down. */
+  async #inService(): Promise<Pick<MaintenanceWork, 'nodes' | 'leftOut'>> {
+    const rows = await this.database.unrestricted.node.findMany({
+      select: { id: true, name: true, wantedState: true, lastSeenAt: true },
+      orderBy: { name: 'asc' },
+    });
+    const all = rows.map((row) => ({ ...row, state: nodeState(row, 0, Date.now()) }));
+    const nodes = all.flatMap(({ id, name, state }) => (state === 'up' ? { id, name } : []));
+    if (nodes.length === 0)
+      throw new DrvsError('StateConflict', 'no node is in service', { hint: 'See `drvs node list`.' });
+    if (nodes.length > MAX_NODES)
+      throw new DrvsError('InvalidInput', msg`a maintenance takes at most ${MAX_NODES} nodes`, {
+        hint: 'Name the nodes, and add --when-ready.',
+      });
+    const leftOut = all.flatMap(({ name, state }) =>
+      state === 'up' ? [] : { name, state: state === 'drained' ? 'cordoned' : state },
+    );
+    return { nodes, leftOut };
+  }
+
+  async #named(actor: Actor, nodes: readonly string[]): Promise<MaintenanceWork['nodes']> {
     const found = await this.database.as(actor, async (tx) => {
       const rows = [];
       for (const reference of nodes) rows.push(await findNode(tx, reference));
@@ -54,9 +83,7 @@ export class NodeMaintenance {
         details: { nodes: away },
       });
     }
-    if (request.work.kind === 'power-cycle') await this.#requireDrivers(found);
-    const named = found.map(({ id, name }) => ({ id, name }));
-    return this.accept(actor, { ...request, nodes: named });
+    return found.map(({ id, name }) => ({ id, name }));
   }
 
   /** The nodes that an operation drains, with what it may do to their jobs and DRVMs. */
@@ -92,6 +119,7 @@ export class NodeMaintenance {
       await this.audit.append(tx, actor, 'node.maintain', `operation/${operation.id}`, null, {
         nodes: names,
         atOnce,
+        ...(request.whenReady && { whenReady: true }),
         work: work.kind,
         mode,
         ...(request.drainWithinSeconds && {

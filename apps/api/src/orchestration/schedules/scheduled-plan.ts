@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DrainLimit } from '../maintenance/maintenance-work.js';
+import { DrainLimit, needsTimeLimit } from '../maintenance/maintenance-work.js';
 import { PlanRequest } from '../plans/plan-request.js';
 
 const [balance, consolidate, reallocate, power, drain, ...others] = PlanRequest.options;
@@ -21,7 +21,7 @@ export const ScheduledPlan = z.discriminatedUnion('kind', [
       'a drain that waits does not remove its node',
     )
     .refine(
-      ({ atLimit, withinSeconds }) => atLimit !== 'requeue' || withinSeconds,
+      ({ atLimit, withinSeconds }) => !needsTimeLimit(atLimit) || withinSeconds,
       'atLimit needs withinSeconds',
     ),
   ...others,

@@ -478,6 +478,33 @@ async function skipMinutes(minutes: number): Promise<void> {
   await primary.jobs.changes.until(() => checks++ > 0);
 }
 
+describe('for the maintenance of a node', () => {
+  const start = (more) =>
+    primary.system.parts.launcher.start({ argv: ['sh'], env: {}, node: null, caller: {}, ...more });
+
+  test('logins, notebooks and jobs avoid a lone kind of CPU, and other tasks use it', async () => {
+    nodes = ['n1', 'n2', 'n3'];
+    linux.nodes = nodes.map((name) => ({ name, features: [], cpuGroup: name === 'n1' ? 'rare' : 'common' }));
+    await reopen();
+    await until(() => primary.system.parts.nodes.lastCounted().length === 3);
+    const tasks = [await start({ loginKey: 'key' }), await start({ application: 'jupyter' })];
+    tasks.push(headOf(await running({})), await start({}));
+    expect(tasks.map(({ record }) => record.node === 'n1')).toEqual([false, false, false, true]);
+  });
+
+  test('a job is requeued if it allows that, and otherwise cancelled', async () => {
+    const both = [await running({ mayRequeue: true }), await running({ mayRequeue: false })];
+    const end = (node) =>
+      jobMethods({ ...primary.system.parts, jobs: primary.jobs, runs: primary.runs } as never)[
+        'job.endTasksOn'
+      ]({ node, pids: both.map((job) => headOf(job).pid) }, {} as never);
+    await end('n2');
+    expect(both.map(({ state }) => state)).toEqual(['RUNNING', 'RUNNING']);
+    await end('n1');
+    expect(both.map(({ run }) => run.stop.state)).toEqual(['PENDING', 'CANCELLED']);
+  });
+});
+
 describe('a user who has lost access', () => {
   const ANA = { id: 'id-1', name: 'ana' };
   const start = (user, more = {}) =>

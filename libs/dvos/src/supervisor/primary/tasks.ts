@@ -124,11 +124,11 @@ export class Tasks {
   }
 
   /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs on a node that responds. */
-  async giveUp(task: Task, reason: EndReason): Promise<void> {
+  async giveUp(task: Task, reason: EndReason, graceMs = GIVE_UP_GRACE_MS): Promise<void> {
     if (!task.isRecoverable) {
       task.givenUpBecause = reason;
       this.terminate(task);
-      await within(GIVE_UP_GRACE_MS, this.wait(task.pid, this.deps.signal));
+      await within(graceMs, this.wait(task.pid, this.deps.signal));
     }
     this.lose(task, reason);
     if (this.deps.places.isUp(task.index)) await this.deps.places.removeTask(task.index, task.pid);

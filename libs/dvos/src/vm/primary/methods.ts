@@ -62,6 +62,7 @@ const NO_JOBS: Omit<
   'job.listUnfit': () => [],
   'job.listUnsavable': () => [],
   'job.requeueOn': () => [],
+  'job.endTasksOn': unknownJob,
   'job.previewRequeue': () => [],
   'job.show': unknownJob,
   'job.report': unknownJob,

@@ -1,5 +1,6 @@
 'use client';
 import { Checkbox, Group, NativeSelect, Radio, Stack, Text } from '@mantine/core';
+import { useInputState } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -10,7 +11,7 @@ import { DialogButtons } from '@/parts/form';
 import { Note } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 
-const WORKS = ['wait', 'power-cycle', 'none'] as const;
+const WORKS = ['wait', 'reboot', 'power-cycle', 'none'] as const;
 const MAX_CONCURRENT_NODES = 16;
 
 /** Nodes one after another, or some at a time: emptied, worked on, and given back. */
@@ -23,16 +24,23 @@ export default function MaintenanceDialog({
 }) {
   const t = useTranslations('maintenance');
   const [chosen, setChosen] = useState<string[]>([]);
+  const [all, setAll] = useInputState(false);
+  const [whenReady, setWhenReady] = useInputState(false);
   const [work, setWork] = useState<string>(WORKS[0]);
   const [atOnce, setAtOnce] = useState(1);
   const { limit, fields } = useDrainLimit();
   const [{ data, error, fetching }, maintain] = useMutation(MaintainNodesMutation);
 
-  const begin = () => {
-    // In the order of the list, whatever the order in which they were ticked.
-    const order = nodes.filter((name) => chosen.includes(name));
-    return maintain({ nodes: order, atOnce: Math.min(atOnce, order.length), work, ...limit });
-  };
+  // In the order of the list, whatever the order in which they were ticked.
+  const order = all ? nodes : nodes.filter((name) => chosen.includes(name));
+
+  const begin = () =>
+    maintain({
+      ...(all ? { all } : { nodes: [...order], whenReady }),
+      atOnce: Math.min(atOnce, order.length),
+      work,
+      ...limit,
+    });
   return (
     <Dialog
       title={t('title')}
@@ -43,13 +51,23 @@ export default function MaintenanceDialog({
     >
       <Stack>
         <Text size="sm">{t('what')}</Text>
-        <Checkbox.Group label={t('nodes')} value={chosen} onChange={setChosen}>
-          <Group mt="xs">
-            {nodes.map((name) => (
-              <Checkbox key={name} value={name} label={name} />
-            ))}
-          </Group>
-        </Checkbox.Group>
+        <Checkbox label={t('all')} description={t('allHint')} checked={all} onChange={setAll} />
+        {!all && (
+          <Checkbox.Group label={t('nodes')} value={chosen} onChange={setChosen}>
+            <Group mt="xs">
+              {nodes.map((name) => (
+                <Checkbox key={name} value={name} label={name} />
+              ))}
+            </Group>
+          </Checkbox.Group>
+        )}
+        <Checkbox
+          label={t('whenReady')}
+          description={t('whenReadyHint')}
+          checked={all || whenReady}
+          disabled={all}
+          onChange={setWhenReady}
+        />
         <Radio.Group label={t('work')} value={work} onChange={setWork}>
           <Stack gap="xs" mt="xs">
             {WORKS.map((each) => (
@@ -60,16 +78,16 @@ export default function MaintenanceDialog({
         <NativeSelect
           label={t('atOnce')}
           w={160}
-          data={Array.from({ length: Math.min(MAX_CONCURRENT_NODES, Math.max(1, chosen.length)) }, (_, n) =>
+          data={Array.from({ length: Math.min(MAX_CONCURRENT_NODES, Math.max(1, order.length)) }, (_, n) =>
             String(n + 1),
           )}
-          value={String(Math.min(atOnce, Math.max(1, chosen.length)))}
+          value={String(Math.min(atOnce, Math.max(1, order.length)))}
           onChange={(event) => setAtOnce(Number(event.currentTarget.value))}
         />
         {fields}
         {error && <Trouble error={error} />}
-        <DialogButtons onClose={onClose} onClick={begin} loading={fetching} disabled={chosen.length === 0}>
-          {t('begin', { count: chosen.length })}
+        <DialogButtons onClose={onClose} onClick={begin} loading={fetching} disabled={order.length === 0}>
+          {all ? t('beginAll') : t('begin', { count: order.length })}
         </DialogButtons>
       </Stack>
     </Dialog>

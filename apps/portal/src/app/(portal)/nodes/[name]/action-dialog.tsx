@@ -45,7 +45,7 @@ export default function ActionDialog({
   const [{ operation, error }, setOutcome] = useState<{ operation?: string; error?: CombinedError }>({});
   const [isSending, setSending] = useState(false);
   const { limit, fields } = useDrainLimit();
-  const saveJobs = limit.atLimit === 'save';
+  const saveJobs = limit.atLimit === 'save' || limit.atLimit === 'end';
   const [published] = useQuery({
     query: NodePortsQuery,
     variables: { name },
