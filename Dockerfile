@@ -70,7 +70,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends mount iproute2 
     wireguard-tools e2fsprogs squashfs-tools openssh-sftp-server skopeo xz-utils bzip2 zstd \
   && rm -rf /var/lib/apt/lists/*
 COPY --from=linux-programs /programs /usr/lib/drvs/programs
-ENV DRVS_PACKAGED_PROGRAMS=/usr/lib/drvs/programs
+ENV DRVS_PACKAGED_PROGRAMS=/usr/lib/drvs/programs DRVS_CONTAINERIZED=on
 
 # The last stage is the default target.
 FROM runtime

@@ -75,6 +75,11 @@ const FULL_QUEUE = {
   },
   'job.previewRequeue': ({ node }) =>
     tasks.flatMap((each) => (each.job && each.node === node ? each.pid : [])),
+  'job.endTasksOn'({ pids }) {
+    tasks = tasks.filter(({ pid }) => !pids.includes(pid));
+    disturbed.push(...pids.map((pid) => `pid ${pid}`));
+    return {};
+  },
   'job.requeueOn'({ node }) {
     const ended = tasks.filter((each) => each.job && each.node === node);
     tasks = tasks.filter((each) => !ended.includes(each));
@@ -286,6 +291,22 @@ describe('the spec of a linux DRVM', () => {
     TEST_MS,
   );
 });
+
+test(
+  'a DRVM with the host image is never on both containerized and other nodes',
+  async () => {
+    await node('plain');
+    for (const name of ['box1', 'box2']) await node(name, ['dvos:linux', 'pool:a', 'containerized']);
+    await expect(create({ nodes: ['plain', 'box1'] })).rejects.toThrow('host image');
+    await create({ name: 'boxed', nodes: ['box1'], memoryMiB: 512 });
+    await create({ nodes: ['plain'], memoryMiB: 512 });
+    await expect(rest('PATCH', 'drvms/lab', { nodes: { add: ['box1'] } })).rejects.toThrow('containerized');
+    const targetsOf = async (name) =>
+      (await rest('POST', `nodes/${name}/drain-preview`, {})).drvms.flatMap(({ to }) => to);
+    expect([await targetsOf('plain'), await targetsOf('box1')]).toEqual([[], ['box2']]);
+  },
+  TEST_MS,
+);
 
 describe('an adoption keeps the slice that is no peer', () => {
   /** Leaves the DRVM on `n2` alone, and then sets the database back to an earlier spec of that node. */
@@ -716,6 +737,17 @@ describe('on a full cluster', () => {
       expect(disturbed).toEqual([]);
       tasks.pop();
       expect([(await drain(requeue)).error, disturbed]).toEqual([null, [7]]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'at its limit, a drain ends only the tasks that it can neither move nor save',
+    async () => {
+      await fill();
+      tasks = [task(1, 'n1', { job: 7 }), task(2, 'n1'), task(3, 'n2')];
+      const { error } = await drain({ drainWithinSeconds: 1, atLimit: 'end' });
+      expect([error, disturbed]).toEqual([null, ['pid 2', 7]]);
     },
     TEST_MS,
   );

@@ -1,4 +1,10 @@
-import { type Localizable, type NodeInventory, type NodeNote, noteInEnglish } from '@drvs/contracts';
+import {
+  CONTAINERIZED_TRAIT,
+  type Localizable,
+  type NodeInventory,
+  type NodeNote,
+  noteInEnglish,
+} from '@drvs/contracts';
 import { listedCpu } from '@drvs/dvos/host';
 import { findGpus, withGpus } from './inventory/cdi.js';
 import { discoverHost } from './inventory/discover.js';
@@ -26,7 +32,7 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
   return {
     ...facts,
     devices: withGpus(facts.devices, cdi.gpus),
-    traits: [...kinds.traits, ...pool.traits],
+    traits: [...kinds.traits, ...pool.traits, ...(config.isContainerized ? [CONTAINERIZED_TRAIT] : [])],
     cpu: { ...listedCpu(), ...kinds.cpu },
     libraries: hostLibraries(),
     offered,

@@ -32,6 +32,8 @@ export const PRE_COPY_TRAIT = 'soft-dirty';
 export const TASK_PRE_COPY_FROM_MIB = 64;
 /** The built-in image: the node's own `/usr`. */
 export const HOST_IMAGE = 'host';
+/** The trait of a node whose agent runs in a container, whose /usr is then that image. */
+export const CONTAINERIZED_TRAIT = 'containerized';
 
 export const ImageDigest = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 

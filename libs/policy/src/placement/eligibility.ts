@@ -95,6 +95,8 @@ function rejectAsHost(node: NodeSnapshot, host: HostNeeds): RejectedNode | null 
       'other-group',
       `it is not on ${host.segment.name}, the segment of the DRVM's address`,
     );
+  const extra = host.chosen && allOrNoneOf(node, host).find((trait) => !host.chosen!.includes(trait));
+  if (extra) return because(node, 'other-group', `it has ${extra}, which the DRVM's other nodes lack`);
   const other = host.chosen?.filter((trait) => !node.traits?.includes(trait)) ?? [];
   return other.length > 0
     ? because(node, 'other-group', `it lacks ${other.join(', ')}, which the DRVM's other nodes have`)
@@ -113,8 +115,12 @@ function missingOf({ traits = [] }: NodeSnapshot, host: HostNeeds): string[] {
 /** The traits that the other nodes of a DRVM must share with this one; null if it cannot run the DVOS. */
 export function alikeTraitsOf(node: NodeSnapshot, host: HostNeeds): string[] | null {
   if (missingOf(node, host).length > 0) return null;
-  return host.alike.flatMap((prefix) => node.traits?.find((trait) => trait.startsWith(prefix)) ?? []);
+  const alike = host.alike.flatMap((prefix) => node.traits?.find((trait) => trait.startsWith(prefix)) ?? []);
+  return [...alike, ...allOrNoneOf(node, host)];
 }
+
+const allOrNoneOf = ({ traits = [] }: NodeSnapshot, { allOrNone = [] }: HostNeeds): string[] =>
+  allOrNone.filter((trait) => traits.includes(trait));
 
 function rejectByRoom(
   node: NodeSnapshot,

@@ -38,6 +38,8 @@ export interface HostNeeds {
   traits: readonly string[];
   /** Prefixes, such as `arch=`: each node needs such a trait, and all nodes of the DRVM the same. */
   alike: readonly string[];
+  /** Traits that either all nodes of the DRVM have, or none. */
+  allOrNone?: readonly string[];
   /** Those traits, once they are chosen. */
   chosen?: readonly string[];
   /** The network of the DRVM's own address, and the nodes that are on it. */

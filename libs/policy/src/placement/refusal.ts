@@ -80,8 +80,9 @@ const RULES: Record<RejectionRule, { words: string; change: string }> = {
   'trait-forbidden': { words: 'marked with a forbidden trait', change: 'forbid fewer traits' },
   'dvos-unsupported': { words: 'unable to run this DVOS', change: 'see what it lacks (`drvs node show`)' },
   'other-group': {
-    words: 'of another architecture or storage pool',
-    change: 'mount the same pool on more nodes of one architecture',
+    words: 'of another architecture, storage pool or host image',
+    change:
+      'mount the same pool on more nodes of one architecture, or use an image to mix containerized and other nodes',
   },
   'not-together': { words: 'excluded by affinity', change: 'drop the affinity' },
   'not-apart': { words: 'excluded by anti-affinity', change: 'drop the anti-affinity' },

@@ -230,7 +230,7 @@ function nodeGroupOf(
   const nodes = seen.filter(({ id }) => slices.some(({ nodeId }) => nodeId === id));
   const [first, ...others] = nodes.map((node) => alikeTraitsOf(node, host));
   if (first && others.every((traits) => traits?.join() === first.join())) return first;
-  throw new PlanOvertaken('the nodes differ in architecture or storage pool');
+  throw new PlanOvertaken('the nodes differ in architecture, storage pool or host image');
 }
 
 export function nameTaken(tenant: CreationTenant, name: string): DrvsError {

@@ -120,7 +120,7 @@ export function placementRequestOf(input: SettledDrvm, affinities = NO_AFFINITIE
   if (replicas > 1 && total.diskGiB < replicas) total.diskGiB = minNodesFor(replicas);
   return {
     ...placementRules(input, total, affinities),
-    host: hostNeedsOf(input.dvos),
+    host: hostNeedsOf(input.dvos, input.image),
     ...(vm?.guests === 1 && { hasLenders: true }),
     ...(capabilitiesOf(input.dvos).slurmJobs && { hasEvenSlices: true }),
     total,

@@ -1,7 +1,14 @@
-import { capabilitiesOf, type ResourceAmounts } from '@drvs/contracts';
+import {
+  CONTAINERIZED_TRAIT,
+  capabilitiesOf,
+  HOST_IMAGE,
+  isOlderVersion,
+  type ResourceAmounts,
+} from '@drvs/contracts';
 import type { HostNeeds, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
 import { Toleration, Trait } from '../../cluster/nodes/inventory-request.js';
+import type { Node } from '../../gen/client.js';
 import { cpuToMilli } from '../../platform/resources/amounts.js';
 import { LeaseTerms } from './lease-request.js';
 
@@ -103,22 +110,36 @@ const NodeTerms = z.object({
 export type NodeTerms = z.infer<typeof NodeTerms>;
 
 /** What a kind needs of its nodes; undefined if any node will do. */
-export function hostNeedsOf(dvos: string): HostNeeds | undefined {
-  const { nativePrograms, pooledFiles } = capabilitiesOf(dvos);
+export function hostNeedsOf(dvos: string, image: unknown = HOST_IMAGE): HostNeeds | undefined {
+  const { nativePrograms, pooledFiles, guests } = capabilitiesOf(dvos);
   if (!nativePrograms && !pooledFiles) return undefined;
   return {
     traits: nativePrograms ? [`dvos:${dvos}`] : [],
     alike: [...(nativePrograms ? ['arch='] : []), ...(pooledFiles ? ['pool:'] : [])],
+    ...(nativePrograms && !guests && image === HOST_IMAGE && { allOrNone: [CONTAINERIZED_TRAIT] }),
     isPooled: pooledFiles,
   };
 }
 
-const StoredGroup = z.object({ nodeGroup: z.array(z.string()) });
+const StoredHost = z.object({ nodeGroup: z.array(z.string()).catch([]), image: z.unknown().optional() });
 
-/** The same for an existing DRVM, whose stored request has the architecture and pool that it was created on. */
-export function hostOf({ dvos, request }: { dvos: string; request: unknown }): HostNeeds | undefined {
-  const needs = hostNeedsOf(dvos);
-  return needs && { ...needs, chosen: StoredGroup.safeParse(request).data?.nodeGroup ?? [] };
+/**
+ * The same for an existing DRVM, whose stored request has the architecture and pool that it was created on.
+ * @param own its nodes, which decide whether it is containerized. Agents before 0.6 do not report that.
+ */
+export function hostOf(
+  { dvos, request }: { dvos: string; request: unknown },
+  own: readonly Pick<Node, 'foundTraits' | 'agentVersion'>[],
+): HostNeeds | undefined {
+  const { nodeGroup = [], image } = StoredHost.safeParse(request).data ?? {};
+  const needs = hostNeedsOf(dvos, image ?? undefined);
+  if (needs?.allOrNone === undefined) return needs && { ...needs, chosen: nodeGroup };
+  const chosen = nodeGroup.filter((trait) => trait !== CONTAINERIZED_TRAIT);
+  const reporting = own.filter(({ agentVersion }) => !isOlderVersion(agentVersion, '0.6.0'));
+  const kinds = new Set(reporting.map(({ foundTraits }) => foundTraits.includes(CONTAINERIZED_TRAIT)));
+  // An earlier release may have mixed them already.
+  if (kinds.size !== 1) return { ...needs, allOrNone: [], chosen };
+  return { ...needs, chosen: kinds.has(true) ? [...chosen, CONTAINERIZED_TRAIT] : chosen };
 }
 
 export function nodeTermsOf(request: unknown): NodeTerms {

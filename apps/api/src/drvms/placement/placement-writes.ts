@@ -42,7 +42,11 @@ export async function rulesOf(
   const rules = await tx.drvmAffinity.findMany({ where: { drvmId: drvm.id } });
   const others = (kind: string): string[] =>
     rules.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
-  const [host, segment] = [hostOf(drvm), segmentOf(drvm)];
+  const own = await tx.node.findMany({
+    where: { slices: { some: { drvmId: drvm.id } } },
+    select: { foundTraits: true, agentVersion: true },
+  });
+  const [host, segment] = [hostOf(drvm, own), segmentOf(drvm)];
   const nodes = segment ? await tx.node.findMany({ select: { id: true, inventory: true } }) : [];
   return {
     total: NO_RESOURCES,

@@ -153,7 +153,22 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     }),
   );
   const inside = Map.groupBy(records, ({ drvmId, nodeId }) => `${drvmId}/${nodeId}`);
-  const demands = new Map(drvms.map((drvm) => [drvm.id, nodeTermsOf(drvm.request)]));
+  const nodesOf = Map.groupBy(
+    nodes.flatMap((node) => node.slices.map(({ drvmId }) => ({ drvmId, node }))),
+    ({ drvmId }) => drvmId,
+  );
+  const demands = new Map(
+    drvms.map((drvm) => {
+      const own = nodesOf.get(drvm.id)?.map(({ node }) => node) ?? [];
+      const { traits = [], chosen = [], allOrNone = [] } = hostOf(drvm, own) ?? {};
+      const { require, forbid, tolerate } = nodeTermsOf(drvm.request);
+      const lacked = allOrNone.filter((trait) => !chosen.includes(trait));
+      return [
+        drvm.id,
+        { require: [...traits, ...chosen, ...require], forbid: [...forbid, ...lacked], tolerate },
+      ];
+    }),
+  );
   const forbidden = new Set([...demands.values()].flatMap(({ forbid }) => forbid));
   const impaired = new Set(
     nodes.flatMap((node) =>
@@ -180,7 +195,6 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     nodes: nodes.map((node) => nodeRecord(node, forbidden, inUse, guestFlags, state)),
     drvms: drvms.map((drvm): DrvmRecord => {
       const { require, forbid, tolerate } = demands.get(drvm.id)!;
-      const { traits = [], chosen = [] } = hostOf(drvm) ?? {};
       const segment = segments.get(drvm.id);
       const of = (kind: string): string[] =>
         drvm.affinities.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
@@ -196,8 +210,6 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         ),
         // A DRVM is a trait of the nodes that it is on, and what a node lacks is one too.
         requires: [
-          ...traits,
-          ...chosen,
           ...require,
           ...guestFlagsOf(drvm).map(withFlag),
           ...forbid.map(lacking),
