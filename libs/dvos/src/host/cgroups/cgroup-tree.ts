@@ -90,6 +90,13 @@ function writeQuota(file: string, quotaUs: number): void {
   }
 }
 
+/** In version 1, the quota of a removed group binds its ancestors until its last process is reaped, so it is cleared first. */
+export function removeGroupFolder(folder: string): void {
+  const quota = join(folder, 'cpu.cfs_quota_us');
+  if (Number(readText(quota)) > 0) writeFileSync(quota, '-1');
+  rmdirSync(folder);
+}
+
 function setQuota1(folder: string, quotaUs: number): void {
   const [quota, period] = [join(folder, 'cpu.cfs_quota_us'), join(folder, 'cpu.cfs_period_us')];
   if (Number(readText(period)) !== CPU_PERIOD_US) {
@@ -297,7 +304,7 @@ export class Cgroup {
     for (const folder of this.folders) {
       for (let tries = 1; ; tries++) {
         try {
-          rmdirSync(folder);
+          removeGroupFolder(folder);
           break;
         } catch (error) {
           if (isMissing(error)) break;

@@ -1,9 +1,9 @@
-import { existsSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import type { CgroupTree } from './cgroup-tree.js';
+import { type CgroupTree, removeGroupFolder } from './cgroup-tree.js';
 import { parseCgroupMounts } from './detect.js';
 
 /** Processes with a small CPU quota take long to exit. */
@@ -98,7 +98,7 @@ function descendantsFirst(folder: string): string[] {
 
 function tryRemove(folder: string): boolean {
   try {
-    unlessGone(() => rmdirSync(folder), undefined);
+    unlessGone(() => removeGroupFolder(folder), undefined);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EBUSY') return false;

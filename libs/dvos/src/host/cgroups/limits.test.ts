@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
@@ -89,6 +90,25 @@ testOf('cpu')('a quota can be lowered just after a group below it, which had mor
     slice.set({ cpuMilli: 300 });
     expect(kernelValue(slice, 'cpu.cfs_quota_us', 'cpu.max')).toBe(6_000);
   } finally {
+    await job.remove();
+    await slice.remove();
+  }
+});
+
+testOf('cpu')('that also holds while a process of the removed group has not been reaped', async () => {
+  const [slice, job] = [findings.tree.group('slice'), findings.tree.group('slice', 'job')];
+  job.create();
+  slice.set({ cpuMilli: 2_000 });
+  job.set({ cpuMilli: 1_000 });
+  const inJob = commandInGroup(job, ['sh', '-c', 'echo begun; exec sleep 60']);
+  const parent = spawn('sh', ['-c', '"$@" & exec sleep 60', 'sh', ...inJob]);
+  try {
+    await once(parent.stdout, 'data');
+    await job.remove();
+    slice.set({ cpuMilli: 300 });
+    expect(kernelValue(slice, 'cpu.cfs_quota_us', 'cpu.max')).toBe(6_000);
+  } finally {
+    parent.kill();
     await job.remove();
     await slice.remove();
   }
