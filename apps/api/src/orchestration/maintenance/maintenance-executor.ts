@@ -389,6 +389,10 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         id ?? (await this.support.begin(begin, deadline, context, signal)),
         signal,
       );
+      if (workOf(context).whenReady && hasOnlyLeftTasks(child)) {
+        context.log(msg`${node.name} is in service, but a slice with a pinned task has not returned to it`);
+        return child;
+      }
       if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
       const busy = leftBusy(outcomeIn(child));
       if (busy.length === 0 || attempt === RESTORE_ATTEMPTS) return child;
@@ -548,6 +552,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     await operationRepository.removeConfirmation(this.database.unrestricted, operationId, nodeId);
   }
 }
+
+/** Every step of the restore was done, but a task that has been pinned since the drain keeps its slice elsewhere. */
+const hasOnlyLeftTasks = (child: Child): boolean =>
+  child.state === 'failed' &&
+  (child.error as { code?: string }).code === 'MigrationFailed' &&
+  (child.lostProcesses as unknown[]).length === 0 &&
+  outcomeIn(child)?.notDone.length === 0;
 
 const closedBy = (row: OperationStep | undefined, { nodes }: MaintenanceStep): MaintainedNode[] => {
   const { closed = [] } = (row?.output ?? {}) as { closed?: string[] };
