@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { msg, type TaskIdentity, type TaskProfile } from '@drvs/contracts';
+import { msg, type TaskIdentity, type TaskProfile, valueOr } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { requireSiteFolder } from '../../../host/site-folders.js';
 import { replaceJson } from '../../../supervisor/host/slice-folder.js';
@@ -96,6 +96,11 @@ export class CheckpointHost {
 
   containerOf(pid: number): string {
     return this.tasks.get(pid).id;
+  }
+
+  /** For a saved task that is about to end: runc then removes its group, without the care of `removeGroupFolder`. */
+  clearCpuQuota(container: string | undefined): void {
+    valueOr(() => this.tasks.all.find(({ id }) => id === container)?.group.clearCpu(), undefined);
   }
 
   /** Pids of the host; none when the task has ended. */

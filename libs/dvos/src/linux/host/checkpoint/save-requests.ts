@@ -204,7 +204,11 @@ export class SaveRequests {
   }
 
   retire(id: string): Promise<void> {
-    return this.queue.run(id, () => this.host.store.existing(id).release('dump').catch(failed('save')));
+    return this.queue.run(id, () => {
+      const folder = this.host.store.existing(id);
+      this.host.clearCpuQuota(folder.containerIn('dump'));
+      return folder.release('dump').catch(failed('save'));
+    });
   }
 
   /** Out of turn, as the request that has the turn may hang. */
