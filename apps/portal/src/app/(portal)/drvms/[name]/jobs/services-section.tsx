@@ -62,7 +62,7 @@ export default function ServicesSection({
                 <Cells drvm={drvm} service={service} />
                 {mayUse && (
                   <td>
-                    <Group gap="xs" wrap="nowrap">
+                    <Group gap="xs">
                       {service.application && service.state === 'running' && (
                         <Anchor
                           href={applicationHref(drvm.id, service.application)}
