@@ -46,7 +46,7 @@ describeAsRoot('Services', () => {
     });
 
     test.each([
-      ['nothing-here', 'its program or its directory is missing'],
+      ['nothing-here', 'nothing-here: command not found'],
       ['python3 -m nothing', 'No module named nothing'],
     ])('the command %s fails its addition with the cause', async (command, cause) => {
       const { code, stderr } = await service('ana', `add lab broken --memory 50Mi -- ${command}`);
