@@ -23,5 +23,31 @@ export const peerAddresses = (table: string): string[] => [
   ...new Set(table.matchAll(ESTABLISHED).map(([, , remote]) => addressOf(remote!))),
 ];
 
+export interface TcpSocket {
+  /** Both its ends. */
+  readonly key: string;
+  /** The kernel's number, from include/net/tcp_states.h. */
+  readonly state: number;
+  readonly peer: string;
+  readonly isPeerInside: boolean;
+  /** Of the oldest segment that is not acknowledged. */
+  readonly retransmissions: number;
+  /** No process has it open. */
+  readonly isOrphan: boolean;
+}
+
+const SOCKET = /^ *\d+: (\w+:\w{4} \w*(\w{8}):(\w{4})) (\w\w) \S+ \S+ (\w{8}) +\d+ +\d+ (\d+)/gm;
+
+/** All sockets in such a table. */
+export const socketsIn = (table: string): TcpSocket[] =>
+  [...table.matchAll(SOCKET)].map(([, key, remote, port, state, retransmissions, inode]) => ({
+    key: key!,
+    state: Number.parseInt(state!, 16),
+    peer: `${addressOf(remote!)}:${Number.parseInt(port!, 16)}`,
+    isPeerInside: INSIDE.test(addressOf(remote!)),
+    retransmissions: Number.parseInt(retransmissions!, 16),
+    isOrphan: inode === '0',
+  }));
+
 export const connectedOutside = (peer: string): Localizable =>
   msg`it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`;

@@ -235,6 +235,18 @@ table ip shares {
 }
 `;
 
+/** Drops the requests for new TCP connections to a task's device. The entry expires, so nothing has to remove it. */
+export const holdConnectionsRules = (device: string, ms: number): string => `
+add table ip holds
+add set ip holds tasks { type ifname; flags timeout; }
+add chain ip holds postrouting { type filter hook postrouting priority filter; }
+flush chain ip holds postrouting
+add rule ip holds postrouting tcp flags & (syn | ack) == syn oifname @tasks drop
+add element ip holds tasks { "${device}" }
+delete element ip holds tasks { "${device}" }
+add element ip holds tasks { "${device}" timeout ${ms}ms }
+`;
+
 interface OwnedSlot {
   slot: number;
   uid?: number;

@@ -47,6 +47,7 @@ import { Daemon } from './daemon.js';
 import {
   campusFirewallRules,
   firewallRules,
+  holdConnectionsRules,
   outboundShareRules,
   peopleChanges,
   peopleRules,
@@ -258,6 +259,10 @@ export class SliceNetwork {
 
   connect(slot: number): Promise<void> {
     return this.#opened().routes.connect(slot);
+  }
+
+  async holdNewConnections(slot: number, ms: number): Promise<void> {
+    await this.#opened().namespace.run('nft', ['--file', '-'], holdConnectionsRules(taskDevice(slot), ms));
   }
 
   /** Silently drops the task's packets in both directions. */

@@ -219,6 +219,10 @@ export class CheckpointHost {
     return this.trials.run(checkpoint, this.tasks.get(pid), runtime);
   }
 
+  holdNewConnections({ slot }: TaskIdentity, ms: number): Promise<void> {
+    return this.slice.network.holdNewConnections(slot, ms);
+  }
+
   /** Cuts the task's link. */
   prepareDump({ pid, slot }: TaskIdentity): Promise<void> {
     return this.#whileHere(pid, () => {

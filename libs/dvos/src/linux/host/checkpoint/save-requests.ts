@@ -22,6 +22,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { CheckpointKey } from './checkpoint-key.js';
 import { copierOf, failed, type Options } from './checkpoint-requests.js';
+import { requireDelivered, settleConnections } from './closing-connections.js';
 import { requireSavableRegisters } from './cpu-profile.js';
 import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
@@ -171,14 +172,20 @@ export class SaveRequests {
       const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
       const parent = this.#sentParent(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
+      let abandoned = new Set<string>();
       if (!folder.hasBegun('dump')) {
         await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home);
+        if (!keepsRunning)
+          abandoned = await settleConnections(this.host.processesOf(task.pid)[0]!, (ms) =>
+            this.host.holdNewConnections(task, ms),
+          );
         await prepareTransfersForStop(this.host.processesOf(task.pid));
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
         folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning, parent),
       );
+      if (!keepsRunning) await requireDelivered(this.host.processesOf(task.pid)[0]!, abandoned);
       await new SavedProcesses(folder).record(purpose);
       const { holdsLocks } = await files.record(
         this.host.processesOf(task.pid),
