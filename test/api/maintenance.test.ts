@@ -170,6 +170,28 @@ describe('the maintenance of all nodes', () => {
     expect(statesOf(await ended(id))).toEqual(Array(3).fill('done'));
   });
 
+  test('stops at a node that the work has left unable to move tasks, but not at one that never could', async () => {
+    async function breakCriu(agent) {
+      agent.notes = [{ kind: 'linux', code: 'no-migration', text: 'CRIU fails' }];
+      agent.emit('inventory', agent.inventory());
+      await until('the API has the note', async () =>
+        JSON.stringify(await rest('GET', `nodes/${agent.name}`)).includes('CRIU fails'),
+      );
+    }
+    await breakCriu(nodes[0]);
+    const { id } = await maintain({ all: true, work: { kind: 'wait' } });
+    for (const agent of nodes.slice(0, 2)) {
+      await until('it awaits the work', async () =>
+        (await rest('GET', `operations/${id}`)).awaits?.includes(agent.name),
+      );
+      await breakCriu(agent);
+      await rest('POST', `operations/${id}/continue`, {});
+    }
+    const failed = await ended(id);
+    expect(failed.error.message).toContain('node2 failed its health check: it can no longer save');
+    expect(statesOf(failed)).toEqual(['done', 'drained', 'untouched']);
+  });
+
   test('leaves out a cordoned node, and returns one that was not empty in time', async () => {
     await block('node1');
     await rest('POST', 'nodes/node3/cordon', {});

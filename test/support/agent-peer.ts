@@ -122,6 +122,8 @@ export class AgentPeer {
     readonly heartbeatMs = 200,
   ) {}
 
+  notes: NodeInventory['notes'];
+
   inventory(offered = this.offered): NodeInventory {
     return {
       hostname: `${this.name}.test`,
@@ -135,6 +137,7 @@ export class AgentPeer {
       devices: [],
       traits: [],
       enforcement: { cpu: 'fuel-only', memory: 'kernel-only', namespaces: [], user: 'shared-uid', notes: [] },
+      notes: this.notes,
       agentVersion: this.version,
     };
   }

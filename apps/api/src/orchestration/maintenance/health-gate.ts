@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type Localizable, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, NodeInventory, notesOf } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
@@ -32,9 +32,9 @@ export class HealthGate {
     const grace = new Deadline(work.kind === 'reboot' || work.kind === 'power-cycle' ? AFTER_BOOT_MS : 0);
     for (;;) {
       const [fault] = faultsIn(await this.health.check(node, false).catch(withoutResult));
-      if (!fault) return;
+      const reason = fault ? reasonFor(fault, []) : await this.#lostMigration(node, context);
+      if (!reason) return;
       if (grace.hasPassed) {
-        const reason = reasonFor(fault, []);
         await this.keepCordoned(node, context, reason);
         throw new DrvsError('StateConflict', msg`${node.name} failed its health check: ${reason}`, {
           hint: msg`It stays cordoned. Repair it until \`drvs node check ${node.name}\` passes, and retry the operation.`,
@@ -42,6 +42,25 @@ export class HealthGate {
       }
       await delay(RECHECK_MS, undefined, { signal });
     }
+  }
+
+  /** @returns the ids of those whose agents report no obstacle to saving and restoring tasks */
+  async findAbleToMigrate(nodes: readonly { id: string }[]): Promise<string[]> {
+    const rows = await this.database.unrestricted.node.findMany({
+      where: { id: { in: nodes.map(({ id }) => id) } },
+      select: { id: true, inventory: true },
+    });
+    return rows.flatMap(({ id, inventory }) => {
+      const { data } = NodeInventory.safeParse(inventory);
+      return data && notesOf(data).some(({ code }) => code === 'no-migration') ? [] : id;
+    });
+  }
+
+  /** A new kernel can break CRIU and nothing else. The tasks of the next nodes would then find no target, and could be ended. */
+  async #lostMigration(node: { id: string }, context: OperationContext): Promise<Localizable | undefined> {
+    if (!workOf(context).couldMigrate?.includes(node.id)) return undefined;
+    const able = await this.findAbleToMigrate([node]);
+    return able.length > 0 ? undefined : msg`it can no longer save and restore tasks`;
   }
 
   /** @param reason every user of the node can read it */
@@ -68,11 +87,22 @@ export class HealthGate {
     );
     const returned = await node.findMany({
       where: { id: { in: ids } },
-      select: { name: true, wantedState: true, lastSeenAt: true, cordon: true, health: true, failure: true },
+      select: {
+        id: true,
+        name: true,
+        wantedState: true,
+        lastSeenAt: true,
+        cordon: true,
+        health: true,
+        failure: true,
+      },
     });
+    // An agent may finish its trial of CRIU only after its node has returned.
+    const able = await this.findAbleToMigrate(returned);
     const failed = returned.find((row) =>
       row.wantedState === 'active'
         ? nodeState(row, 0, Date.now()) === 'down' ||
+          (work.couldMigrate?.includes(row.id) && !able.includes(row.id)) ||
           faultsIn(HealthRecord.safeParse(row.health).data?.items ?? []).length > 0
         : cordonOf(row)?.isAutomatic || (row.failure?.phase ?? 'well') !== 'well',
     );

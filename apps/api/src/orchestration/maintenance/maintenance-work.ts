@@ -53,6 +53,8 @@ export const MaintenanceWork = z.object({
   whenReady: z.boolean().optional(),
   /** The nodes that a maintenance of all nodes omits, because they were not in service. */
   leftOut: z.array(z.object({ name: z.string(), state: z.string() })).optional(),
+  /** The ids of the nodes that had no known obstacle to moving tasks when the maintenance began. */
+  couldMigrate: z.array(z.string()).optional(),
   work: NodeWork,
   mode: z.enum(RESTORE_MODES),
   allowUnprotected: z.boolean().optional(),

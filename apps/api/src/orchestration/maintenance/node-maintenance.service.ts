@@ -10,6 +10,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction, toJson } from '../../platform/database/database.js';
 import { PlanWork } from '../plans/plan-work.js';
+import { HealthGate } from './health-gate.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import { type ContinueRequest, MAX_NODES, type MaintenanceRequest } from './maintenance-request.js';
 import { type MaintenanceWork, maintenanceOf, measuresOf } from './maintenance-work.js';
@@ -26,6 +27,7 @@ export class NodeMaintenance {
     private readonly operations: OperationsService,
     private readonly power: PowerService,
     private readonly reboots: RebootStep,
+    private readonly gate: HealthGate,
     private readonly audit: AuditService,
   ) {}
 
@@ -38,7 +40,8 @@ export class NodeMaintenance {
     const chosen = nodes ? { nodes: await this.#named(actor, nodes) } : await this.#inService();
     if (request.work.kind === 'power-cycle') await this.#requireDrivers(chosen.nodes);
     if (request.work.kind === 'reboot') await this.reboots.requirePossible(chosen.nodes);
-    return this.accept(actor, { ...request, ...chosen, whenReady: request.whenReady ?? all });
+    const couldMigrate = await this.gate.findAbleToMigrate(chosen.nodes);
+    return this.accept(actor, { ...request, ...chosen, couldMigrate, whenReady: request.whenReady ?? all });
   }
 
   /** Somebody may be working on a cordoned node, so it is left out like one that is down. */
