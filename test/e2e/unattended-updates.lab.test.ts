@@ -36,7 +36,13 @@ describeAsRoot('an unattended update', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'drvs-updates-'));
     writeMockGpus(folder);
-    stack = await startLinuxStack(3, { ...standInReboot(folder, AWAY_SECONDS), DRVS_CDI: folder });
+    const health = join(folder, 'health');
+    writeFileSync(health, `#!/bin/sh\n! cat ${folder}/fault-$SLURMD_NODENAME 2>/dev/null`, { mode: 0o755 });
+    stack = await startLinuxStack(3, {
+      ...standInReboot(folder, AWAY_SECONDS),
+      DRVS_CDI: folder,
+      DRVS_HEALTH_COMMAND: health,
+    });
     writeFirstBootIds(stack.data, NODES);
     await stack.rest('PUT', 'failures/settings', { mode: 'automatic' });
     await drvs(
@@ -70,6 +76,32 @@ describeAsRoot('an unattended update', () => {
     expect(await eventsOf('node.suspect')).toEqual([]);
     expect(await bash(`cat licensed; squeue -hj ${job} -o %T; scancel ${job}`)).toBe('pinned\nRUNNING\n');
   });
+
+  test('fails no request to a service, also past a pinned job and a node that turns bad', async () => {
+    const job = await submitPinned('busy', '-w node2');
+    await stack.drvs(...words('service add lab web --memory 60Mi -- python3 -m http.server'));
+    await until('it serves', async () => (await bash('curl -s web:8000/busy')) === 'pinned\n');
+    const loop = `n=0; until [ -e served ]; do curl -sSfo /dev/null web:8000/busy && n=$((n + 1)); sleep 0.05; done; echo $n`;
+    await bash(`cat >requests.sh <<'END'\nexec >requests 2>&1; ${loop}\nEND`);
+    await drvs('run lab -d bash requests.sh');
+    const { id } = await drvs('node maintain --all --reboot --no-wait');
+    await until('the third node reboots', async () => reboots().length === 2);
+    writeFileSync(join(folder, 'fault-node3'), 'bad memory\n');
+    expect((await stack.drvs('op', 'wait', id)).stderr).toContain(
+      'node3 failed its health check: bad memory',
+    );
+    rmSync(join(folder, 'fault-node3'));
+    await bash('touch busy.gate');
+    await drvs(`op retry ${id}`);
+    expect(await drvs(`op wait ${id}`)).toMatchObject({ state: 'succeeded' });
+    expect(reboots()).toEqual(['node1', 'node3', 'node2']);
+    expect(
+      await bash('touch served; until grep -qx "[0-9]*" requests; do sleep 0.2; done; cat requests'),
+    ).toMatch(/^[1-9]\d+\n$/);
+    expect(await drvs('service show lab web')).toMatchObject({ restarts: 0 });
+    expect(await bash(`cat busy; squeue -hj ${job} -o %T; scancel ${job}`)).toBe('pinned\nRUNNING\n');
+    await drvs('service remove lab web');
+  }, 600_000);
 
   test('ends a login with a GPU and a pinned job at its limit, but only on request', async () => {
     const job = await submitPinned('stubborn', '-w node3');
