@@ -138,9 +138,9 @@ describeWith('pgbouncer')('behind PgBouncer', () => {
         { name: 'names', text: 'SELECT name FROM tenant' },
         [],
       );
-    expect(await read()).toEqual([{ name: 'physics' }]);
+    expect((await read()).rows).toEqual([{ name: 'physics' }]);
     await sql(url, 'RESET ROLE');
-    expect(await read()).toEqual([{ name: 'physics' }]);
+    expect((await read()).rows).toEqual([{ name: 'physics' }]);
   });
 });
 

@@ -1,12 +1,13 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
-import { connect, createServer, type Socket } from 'node:net';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { ApiClient } from '../support/api.js';
 import { buildAll } from '../support/api-process.js';
+import { openGate } from '../support/gate.js';
 import { freePort } from '../support/ports.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
@@ -65,40 +66,6 @@ async function ready(url: string, { child, output }: Started): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   throw new Error(`it is not ready: ${output()}`);
-}
-
-/** A way to the database that can be shut and opened again. */
-async function openGate(target: number) {
-  let isOpen = true;
-  const sockets = new Set<Socket>();
-  const server = createServer((client) => {
-    if (!isOpen) return void client.destroy();
-    const upstream = connect(target, '127.0.0.1');
-    for (const [socket, other] of [
-      [client, upstream],
-      [upstream, client],
-    ] as const) {
-      sockets.add(socket);
-      socket.on('error', () => other.destroy()).on('close', () => sockets.delete(socket));
-      socket.pipe(other);
-    }
-  });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const shut = () => {
-    isOpen = false;
-    for (const socket of sockets) socket.destroy();
-  };
-  return {
-    port: (server.address() as { port: number }).port,
-    shut,
-    open: () => {
-      isOpen = true;
-    },
-    close: () => {
-      shut();
-      return new Promise((resolve) => server.close(resolve));
-    },
-  };
 }
 
 describe('the API process', () => {

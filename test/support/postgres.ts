@@ -1,7 +1,18 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { chmod, chown, mkdir, mkdtemp, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import {
+  chmod,
+  chown,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -98,12 +109,20 @@ export async function startServerWithoutRoles(): Promise<Server> {
   return server;
 }
 
-async function startServer(): Promise<Server> {
+/** A read-only server that follows no primary. */
+export const startStandby = (): Promise<Server> => startServer({ isStandby: true });
+
+async function startServer({ isStandby = false } = {}): Promise<Server> {
   const program = await preparePostgres();
   const folder = await mkdtemp(join(tmpdir(), 'drvs-postgres-'));
   await chmod(folder, 0o755);
   const data = join(folder, 'data');
   await run('cp', ['-a', await preparedData(program), data]);
+  if (isStandby) {
+    const signal = join(data, 'standby.signal');
+    await writeFile(signal, '');
+    if (program.user) await chown(signal, program.user.uid, program.user.gid);
+  }
   const server = await serve(program, data);
   return {
     url: server.url,

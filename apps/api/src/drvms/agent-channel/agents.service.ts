@@ -18,7 +18,7 @@ import {
   type RpcCallOptions,
   RpcPeer,
 } from '@drvs/contracts';
-import { SerialQueue } from '@drvs/drvmm-core/async';
+import { Deadline, SerialQueue } from '@drvs/drvmm-core/async';
 import {
   type BeforeApplicationShutdown,
   Inject,
@@ -50,6 +50,7 @@ import { ApiProcesses } from '../../platform/api-processes/api-processes.js';
 import { JobsService } from '../../platform/background-jobs/jobs.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
+import { isDatabaseAway } from '../../platform/database/sql-state.js';
 import { toProblem } from '../../platform/http/problem.filter.js';
 import { isId } from '../../platform/http/reference.js';
 import { AgentJobProcessor } from './agent-jobs.js';
@@ -70,6 +71,8 @@ const NODE_OF_PRIMARY = {
 export const CHANNEL_PATH = '/agent/v1/channel';
 /** A connection over which nothing came for this long is dead, whatever TCP says. */
 const SILENT_FOR_MS = 2 * NODE_DOWN_AFTER_MS;
+/** Less than an agent waits for the response to its handshake. */
+const AWAIT_DATABASE_MS = 12_000;
 /** A heartbeat can be stuck behind a large transfer. When it is this late, any bytes from the agent count as one. */
 const HEARTBEAT_LATE_MS = 2 * HEARTBEAT_MS;
 
@@ -150,7 +153,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
   }
 
   async #open(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    const node = await this.#admit(request).catch((error: unknown) => DrvsError.from(error));
+    const node = await this.#admitAfterOutage(request).catch((error: unknown) => DrvsError.from(error));
     if (node instanceof DrvsError || this.#closing) {
       const error =
         node instanceof DrvsError ? node : new DrvsError('NodeUnreachable', 'The API is going down');
@@ -161,6 +164,18 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     this.#server.handleUpgrade(request, socket, head, (websocket) =>
       this.#connected(node, websocket, socket),
     );
+  }
+
+  /** An agent that is refused backs off, and would return up to ten seconds after the database. */
+  async #admitAfterOutage(request: IncomingMessage): Promise<{ id: string; name: string }> {
+    const deadline = new Deadline(AWAIT_DATABASE_MS);
+    try {
+      return await this.#admit(request);
+    } catch (error) {
+      while (isDatabaseAway(error) && !deadline.hasPassed && !this.#closing)
+        if (await this.database.responds()) return this.#admit(request);
+      throw error;
+    }
   }
 
   /** @throws DrvsError for an unknown credential, or an agent of a release that the API does not work with */

@@ -1,6 +1,7 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
+import { ApiProcesses } from '../../platform/api-processes/api-processes.js';
 import { Recurring } from '../../platform/background-jobs/recurring.js';
 import { RecurringService } from '../../platform/background-jobs/recurring-service.js';
 import { Database } from '../../platform/database/database.js';
@@ -29,11 +30,13 @@ export class NodeWatch extends RecurringService {
   constructor(
     private readonly database: Database,
     private readonly conditions: DrvmConditions,
+    private readonly processes: ApiProcesses,
   ) {
     super();
   }
 
   async #check(): Promise<void> {
+    if (this.processes.isAway) return;
     const downSince = Date.now() - NODE_DOWN_AFTER_MS;
     const nodes = await this.database.readSystem<{ id: string; name: string; lastSeenAt: Date }>(WATCHED, []);
     const heard = nodes.some(({ lastSeenAt }) => lastSeenAt.getTime() < downSince)

@@ -33,7 +33,7 @@ export async function liveListeners(tx: Transaction): Promise<Listener[]> {
 /**
  * The API processes that work on this ledger. Each writes a heartbeat every two seconds.
  *
- * The first one after a time without any (a restart, a crash) excuses the silence of the agents: a node that was heard
+ * The first one after a time without any (a restart, a crash, a failover of the database) excuses the silence of the agents: a node that was heard
  * until then counts as heard until RECONNECT_MS from now, and what it was before it stays. Silence of before that was a
  * node's own is not excused.
  */
@@ -43,18 +43,29 @@ export class ApiProcesses implements OnModuleInit, OnApplicationShutdown {
   readonly #logger = new Logger('Processes');
   readonly #signs = new Recurring(SEEN_EVERY_MS, () => this.#sign(), this.#logger);
   readonly #gone: ((id: string) => void)[] = [];
+  #signedAtMs = performance.now();
 
   constructor(private readonly database: Database) {}
 
   async onModuleInit(): Promise<void> {
+    await this.#arrive({ hasJustStarted: true });
+    this.#signs.start();
+  }
+
+  /** This process has not written its heartbeat of late, so the nodes' silence may not be their own. */
+  get isAway(): boolean {
+    return performance.now() - this.#signedAtMs >= NOBODY_AFTER_MS;
+  }
+
+  async #arrive({ hasJustStarted }: { hasJustStarted: boolean }): Promise<void> {
     const excused = await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 AS locked FROM (SELECT pg_advisory_xact_lock(hashtext('drvs.api-processes'))) AS lock`;
-      // A node that was heard proves that somebody heard it.
+      // A node that was heard proves that somebody heard it, unless that was this process after the outage.
       const [last] = await tx.$queryRaw<{ lived_at: Date | null; away_ms: number | null }[]>`
         SELECT lived_at, extract(epoch FROM now() - lived_at)::float8 * 1000 AS away_ms FROM (
-          SELECT greatest((SELECT max(seen_at) FROM api_process), (SELECT max(last_seen_at) FROM node)) AS lived_at
+          SELECT greatest((SELECT max(seen_at) FROM api_process), (SELECT max(last_seen_at) FROM node WHERE ${hasJustStarted})) AS lived_at
         ) AS life`;
-      await tx.$executeRaw`INSERT INTO api_process (id) VALUES (${this.id}::uuid)`;
+      await tx.$executeRaw`INSERT INTO api_process (id) VALUES (${this.id}::uuid) ON CONFLICT (id) DO UPDATE SET seen_at = now()`;
       await tx.$executeRaw`DELETE FROM api_process
         WHERE seen_at < now() - make_interval(secs => ${ROWS_KEPT_MS / 1_000}::float8) AND id <> ${this.id}::uuid`;
       if (!last?.lived_at || last.away_ms === null || last.away_ms < NOBODY_AFTER_MS) return 0;
@@ -64,11 +75,11 @@ export class ApiProcesses implements OnModuleInit, OnApplicationShutdown {
         WHERE last_seen_at >= ${last.lived_at}::timestamptz - make_interval(secs => ${NODE_DOWN_AFTER_MS / 1_000}::float8)
           AND last_seen_at < now() AND wanted_state <> 'off'`;
     });
+    this.#signedAtMs = performance.now();
     if (excused > 0)
       this.#logger.log(
         `${excused} nodes could not reach the API; they have ${RECONNECT_MS / 1_000} s to reconnect`,
       );
-    this.#signs.start();
   }
 
   async onApplicationShutdown(): Promise<void> {
@@ -91,10 +102,13 @@ export class ApiProcesses implements OnModuleInit, OnApplicationShutdown {
   }
 
   async #sign(): Promise<void> {
+    if (this.isAway) await this.#arrive({ hasJustStarted: false });
+    const beganAtMs = performance.now();
     await this.database.pool.query(
       `INSERT INTO api_process (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET seen_at = now()`,
       [this.id],
     );
+    this.#signedAtMs = beganAtMs;
     const { rows } = await this.database.pool.query<{ id: string }>(
       `SELECT id::text FROM api_process WHERE ended_at IS NOT NULL OR seen_at < now() - make_interval(secs => $1)`,
       [GONE_AFTER_MS / 1_000],

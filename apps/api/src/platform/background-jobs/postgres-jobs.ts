@@ -22,8 +22,6 @@ export async function openPostgresJobs(
   const pool = openPool({
     connectionString,
     max: MAX_CONNECTIONS,
-    keepAlive: true,
-    keepAliveInitialDelayMillis: 10_000,
     // Jobs lost in a crash of the server are added again, so commits need not wait for the disk.
     session: { search_path: 'bullmq', synchronous_commit: 'off' },
     application_name: 'drvs-jobs',

@@ -2,7 +2,7 @@ import type pg from 'pg';
 import type { Actor } from '../access/actor.js';
 import { openPool } from './pool.js';
 import { BIND_ACTOR, bindingOf, limitedTokenOf, requireBound } from './row-security.js';
-import { isDirect } from './session-settings.js';
+import { isDirect, serverOf } from './session-settings.js';
 
 /** Connections at most: statements are short, and reads come gathered. */
 const MAX_CONNECTIONS = 8;
@@ -19,6 +19,12 @@ const SETTINGS = {
 export interface Statement {
   readonly name: string;
   readonly text: string;
+}
+
+/** A statement's rows, and the server that committed it. */
+export interface Outcome<Row> {
+  readonly rows: Row[];
+  readonly server: string | undefined;
 }
 
 /** What of an actor row-level security judges by: readers of the same scope see the same. */
@@ -50,7 +56,7 @@ export class ActorStatements {
     actor: Actor,
     statement: Statement,
     values: unknown[],
-  ): Promise<Row[]> {
+  ): Promise<Outcome<Row>> {
     const client = await this.#pool.connect();
     try {
       const scope = scopeOf(actor);
@@ -65,7 +71,7 @@ export class ActorStatements {
       const { rows } = await client.query<Row>(query);
       if (isLocal) await client.query('COMMIT');
       client.release();
-      return rows;
+      return { rows, server: serverOf(client) };
     } catch (error) {
       client.release(error instanceof Error ? error : true);
       throw error;

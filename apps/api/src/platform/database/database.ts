@@ -1,14 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DrvsError } from '@drvs/contracts';
 import { Inject, Injectable, type OnApplicationShutdown } from '@nestjs/common';
 import type pg from 'pg';
 import { type Prisma, PrismaClient } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
 import { CONFIG, type Config } from '../config/config.js';
-import { ActorStatements, RESPONSE_TIMEOUT_MS, type Statement } from './actor-statements.js';
+import { ActorStatements, type Outcome, RESPONSE_TIMEOUT_MS, type Statement } from './actor-statements.js';
 import { BatchLoader } from './batch-loader.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
 import { SerialPrismaPg } from './prisma-adapter.js';
 import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
+import { SERVER_START, serverOf } from './session-settings.js';
 import { isRetryable } from './sql-state.js';
 
 export type Transaction = Prisma.TransactionClient;
@@ -20,7 +22,11 @@ const RETRY_BASE_MS = 10;
 /** Changes of the system that are one statement, at once: they are short, and mostly wait for one another. */
 const MAX_SYSTEM_CHANGES = 8;
 /** A transaction that writes nothing but a record of the log waits for the disk, and with it for all that came before. */
-const FLUSH = { name: 'flush', text: `SELECT pg_logical_emit_message(true, 'drvs', '')` };
+const FLUSH = {
+  name: 'flush',
+  text: `SELECT pg_logical_emit_message(true, 'drvs', ''), ${SERVER_START} AS server`,
+};
+const PROBE_PAUSE_MS = 200;
 
 /**
  * Access to PostgreSQL.
@@ -45,9 +51,16 @@ export class Database implements OnApplicationShutdown {
   readonly #systemChanges: pg.Pool;
   /** Of its own: who waits for the disk does not wait behind transactions too. One flush is under way at a time. */
   readonly #flusher: pg.Pool;
-  readonly #flushed = new BatchLoader<null, true>(async (_, keys) => {
-    await this.#flusher.query(FLUSH);
-    return new Map(keys.map((key) => [key, true]));
+  readonly #flushed = new BatchLoader<null, string>(async (_, keys) => {
+    const { rows } = await this.#flusher.query<{ server: string }>(FLUSH);
+    return new Map(keys.map((key) => [key, rows[0]!.server]));
+  });
+  readonly #probes = new BatchLoader<null, boolean>(async (_, keys) => {
+    const responds = await this.ping().then(
+      () => true,
+      () => sleep(PROBE_PAUSE_MS, false),
+    );
+    return new Map(keys.map((key) => [key, responds]));
   });
   readonly #followUps = new WeakMap<Transaction, (() => void | Promise<void>)[]>();
 
@@ -90,8 +103,12 @@ export class Database implements OnApplicationShutdown {
   }
 
   /** One statement that only reads, bound by row-level security to what the actor may see. */
-  read<Row extends pg.QueryResultRow>(actor: Actor, statement: Statement, values: unknown[]): Promise<Row[]> {
-    return this.#reads.query<Row>(actor, statement, values);
+  async read<Row extends pg.QueryResultRow>(
+    actor: Actor,
+    statement: Statement,
+    values: unknown[],
+  ): Promise<Row[]> {
+    return (await this.#reads.query<Row>(actor, statement, values)).rows;
   }
 
   /**
@@ -106,17 +123,22 @@ export class Database implements OnApplicationShutdown {
     statement: Statement,
     values: unknown[],
   ): Promise<Row[]> {
-    const rows = await this.#changes.query<Row>(actor, statement, values);
-    await this.#flushed.load('', null, '');
-    return rows;
+    return this.#durable(await this.#changes.query<Row>(actor, statement, values));
   }
 
   /** As `change`, by the system itself: bound by nothing but the constraints; done again after a deadlock. */
   async systemChange<Row extends pg.QueryResultRow>(statement: Statement, values: unknown[]): Promise<Row[]> {
     const query = { ...statement, values, query_timeout: RESPONSE_TIMEOUT_MS };
-    const { rows } = await retried(() => this.#systemChanges.query<Row>(query));
-    await this.#flushed.load('', null, '');
-    return rows;
+    return this.#durable(await retried(() => outcomeOf<Row>(this.#systemChanges, query)));
+  }
+
+  /** A flush on another server proves nothing: a failover in between may have discarded the change. */
+  async #durable<Row>({ rows, server }: Outcome<Row>): Promise<Row[]> {
+    if ((await this.#flushed.load('', null, '')) === server) return rows;
+    throw new DrvsError('Timeout', 'the database failed over or restarted during the change', {
+      hint: 'Before you repeat the change, check whether it was made.',
+      details: { retryAfterSeconds: 2 },
+    });
   }
 
   /** One statement of the system itself, bound by nothing. */
@@ -171,12 +193,32 @@ export class Database implements OnApplicationShutdown {
     await this.pool.query('SELECT 1');
   }
 
+  /** Whether the database responds. For loops that wait for it: callers share one ping, and a failure includes a pause. */
+  async responds(): Promise<boolean> {
+    return (await this.#probes.load('', null, '')) === true;
+  }
+
   async onApplicationShutdown(): Promise<void> {
     await this.#client.$disconnect();
     await this.#reads.end();
     await this.#changes.end();
     for (const pool of [this.#systemChanges, this.#flusher, this.heartbeatPool, this.pool])
       if (!pool.ended) await pool.end();
+  }
+}
+
+async function outcomeOf<Row extends pg.QueryResultRow>(
+  pool: pg.Pool,
+  query: pg.QueryConfig,
+): Promise<Outcome<Row>> {
+  const client = await pool.connect();
+  try {
+    const { rows } = await client.query<Row>(query);
+    client.release();
+    return { rows, server: serverOf(client) };
+  } catch (error) {
+    client.release(true);
+    throw error;
   }
 }
 

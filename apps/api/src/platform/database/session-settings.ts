@@ -1,3 +1,4 @@
+import { DrvsError } from '@drvs/contracts';
 import type pg from 'pg';
 
 export type SessionSettings = Readonly<Record<string, string>>;
@@ -23,11 +24,18 @@ const REQUIRED: SessionSettings = {
   idle_session_timeout: '0',
 };
 
+/** An SQL expression that differs between servers, and between two starts of one. */
+export const SERVER_START = 'extract(epoch FROM pg_postmaster_start_time())::text';
 /** What was acknowledged is on disk. Levels other than `off` are the site's choice. */
-const DURABLE = `SELECT replace(current_setting('synchronous_commit'), 'off', 'on') AS synchronous_commit`;
+const DESCRIBE = `SELECT replace(current_setting('synchronous_commit'), 'off', 'on') AS "commitLevel",
+  pg_is_in_recovery() AS "isStandby", ${SERVER_START} AS server`;
 const APPLY = 'SELECT set_config(key, value, false) FROM json_each_text($1)';
 
 const direct = new WeakSet<pg.ClientBase>();
+const servers = new WeakMap<pg.ClientBase, string>();
+
+/** The SERVER_START of a configured connection. */
+export const serverOf = (client: pg.ClientBase): string | undefined => servers.get(client);
 
 /** Whether a configured connection is known to have one server process to itself, with no pooler in between. */
 export const isDirect = (client: pg.ClientBase): boolean => direct.has(client);
@@ -44,11 +52,20 @@ export async function isBehindPooler(client: pg.ClientBase): Promise<boolean> {
 /**
  * Prepares a new connection. Settings are sent as SQL, never as startup options: `?options=` in the URL replaces
  * those, and PgBouncer rejects or silently drops them.
+ * @throws DrvsError Timeout for a standby, to which a proxy may lead during a failover: a pool would keep the connection
  */
 export async function configureSession(client: pg.ClientBase, settings: SessionSettings): Promise<void> {
   // A pooler may hand over a server connection in the state that its last client left.
   if (await isBehindPooler(client)) await client.query('DISCARD ALL');
   else direct.add(client);
-  const { rows } = await client.query<SessionSettings>(DURABLE);
-  await client.query(APPLY, [JSON.stringify({ ...rows[0], ...REQUIRED, ...settings })]);
+  const { rows } = await client.query<{ commitLevel: string; isStandby: boolean; server: string }>(DESCRIBE);
+  const { commitLevel, isStandby, server } = rows[0]!;
+  if (isStandby) {
+    throw new DrvsError('Timeout', 'the database is a read-only standby', {
+      hint: 'During a failover, try again in a moment. Otherwise point DATABASE_URL to an address that follows the primary.',
+      details: { retryAfterSeconds: 2 },
+    });
+  }
+  servers.set(client, server);
+  await client.query(APPLY, [JSON.stringify({ synchronous_commit: commitLevel, ...REQUIRED, ...settings })]);
 }

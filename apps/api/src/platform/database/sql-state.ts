@@ -44,7 +44,10 @@ export function sqlState(error: unknown): string | null {
 
 /** Prisma's codes and PostgreSQL's classes for a server that is away, shutting down, or out of connections. */
 const AWAY =
-  /^(P1001|P1002|P1008|P1017|P2024|P2028|ECONNREFUSED|ECONNRESET|ETIMEDOUT|08...|57P0[1-3]|53300)$/;
+  /^(P1001|P1002|P1008|P1017|P2024|P2028|ECONNREFUSED|ECONNRESET|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|08...|57P0[1-3]|53300)$/;
+/** The same where there is no code: from pg, its pool, and `configureSession`. */
+const AWAY_TEXT =
+  /timeout exceeded when trying to connect|^timeout expired|Connection terminated|Query read timeout|is not queryable|is a read-only standby/;
 
 /** Whether the statement failed because the database could not be reached, or not in time. */
 export function isDatabaseAway(error: unknown): boolean {
@@ -52,7 +55,7 @@ export function isDatabaseAway(error: unknown): boolean {
     for (const candidate of [originalCode, code]) {
       if (typeof candidate === 'string' && AWAY.test(candidate)) return true;
     }
-    if (/timeout exceeded when trying to connect|Connection terminated/.test(String(message))) return true;
+    if (AWAY_TEXT.test(String(message))) return true;
   }
   return false;
 }
