@@ -6,6 +6,7 @@ all:
     # A new folder on another disk or a file server that head has mounted, or s3:https://HOST/BUCKET.
     drvs_backup_repository: /mnt/nas/drvs
   children:
+    # For several servers, see docs/operating/several-servers.md.
     drvs_server:
       hosts:
         head:

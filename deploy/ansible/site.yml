@@ -28,10 +28,17 @@
   hosts: drvs_server
   become: true
   gather_facts: false
+  any_errors_fatal: true
   tags: server
   tasks:
+    - name: Set up what several servers share
+      ansible.builtin.import_role: { name: drvs, tasks_from: several-servers }
+      when: drvs_has_several_servers
     - name: Start the server
       ansible.builtin.import_role: { name: drvs, tasks_from: server }
+    - name: Serve the virtual address
+      ansible.builtin.import_role: { name: drvs, tasks_from: virtual-address }
+      when: drvs_has_several_servers
 
 - name: Set up the NFS server
   hosts: drvs_pool_server
@@ -58,13 +65,14 @@
   hosts: drvs_server
   become: true
   gather_facts: false
+  any_errors_fatal: true
   tags: backups
   tasks:
     - name: Set the repository and the schedule
       ansible.builtin.import_role: { name: drvs, tasks_from: backups }
 
 - name: Try the cluster
-  hosts: drvs_server
+  hosts: drvs_server[0]
   become: true
   gather_facts: false
   tags: verify

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, jest, test } from '@jest/globals';
 import { packagesWith } from '../../scripts/package/deb-contents.mjs';
-import { testWith } from '../support/requirements.js';
+import { describeWith, testWith } from '../support/requirements.js';
 import { eventually } from '../support/stack.js';
 
 jest.setTimeout(60_000);
@@ -38,19 +38,24 @@ testWith('ansible')('the playbook passes ansible-lint', () => {
   });
 });
 
+/** Runs the playbook's checks on this machine. */
+function check(vars, children) {
+  const inventory = join(folder, 'inventory.json');
+  const local = { ansible_connection: 'local', ansible_become: false, drvs_packages: folder };
+  writeFileSync(inventory, JSON.stringify({ all: { vars: { ...local, ...vars }, children } }));
+  return run('ansible-playbook', '-i', inventory, '--tags', 'always', 'site.yml');
+}
+
 testWith('ansible')(
   'an old kernel, a name for an address, a missing package and a missing backup repository are named before any change',
   () => {
     const python = join(folder, 'old-python');
     writeFileSync(python, '#!/bin/sh\nexec setarch --uname-2.6 /usr/bin/python3 "$@"\n', { mode: 0o755 });
-    const vars = { ansible_connection: 'local', ansible_become: false, ansible_python_interpreter: python };
     const children = {
       drvs_server: { hosts: { head: { drvs_address: '127.0.0.1' } } },
       drvs_nodes: { hosts: { node1: { drvs_address: 'node1.example.org' } } },
     };
-    const inventory = join(folder, 'inventory.json');
-    writeFileSync(inventory, JSON.stringify({ all: { vars: { ...vars, drvs_packages: folder }, children } }));
-    const { status, output } = run('ansible-playbook', '-i', inventory, '--tags', 'always', 'site.yml');
+    const { status, output } = check({ ansible_python_interpreter: python }, children);
     expect(status).toBe(2);
     expect(output).toMatch(/node1 runs Linux 2\.6\.\S+, and a node needs 5\.12 or later/);
     expect(output).toContain('node1 has the address "node1.example.org". Set its drvs_address');
@@ -59,6 +64,80 @@ testWith('ansible')(
     expect(output).not.toContain('head runs Linux');
   },
 );
+
+describeWith('ansible')('Several servers', () => {
+  const children = {
+    drvs_server: { hosts: { head1: { drvs_address: '127.0.0.1' }, head2: { drvs_address: '127.0.0.2' } } },
+    drvs_nodes: { hosts: { head1: {} } },
+  };
+
+  test('are refused without a quorum or a virtual address, and with the pool or a Redis on one of them', () => {
+    const { status, output } = check(
+      { drvs_server_settings: { REDIS_URL: 'redis://127.0.0.1:6379' } },
+      { ...children, drvs_pool_server: { hosts: { head2: {} } } },
+    );
+    expect(status).toBe(2);
+    expect(output).toContain('Two servers have no quorum once one is lost');
+    expect(output).toContain('drvs_virtual_address is "". Set it to a free IPv4 address');
+    expect(output).toContain('head2 is a server and exports the pool');
+    expect(output).toContain("REDIS_URL names each server's own Redis");
+  });
+
+  test("are refused the site's database, and the address of one of them", () => {
+    const drvs_server_settings = { DATABASE_URL: 'postgresql://drvs@db.example.org/drvs' };
+    const { output } = check({ drvs_server_settings, drvs_virtual_address: '127.0.0.2' }, children);
+    expect(output).toContain('drvs_virtual_address is 127.0.0.2, which a host of the inventory has');
+    expect(output).toContain('only on a database that it replicates itself');
+  });
+
+  test('are refused where the playbook would have to choose between databases', () => {
+    const bare = {
+      secret: '',
+      authority: '',
+      database: '',
+      uses: 'default',
+      interface: 'eth0',
+      foreign_files: [],
+    };
+    const single = { ...bare, secret: 'a', default_version: '15' };
+    const member = { ...bare, secret: 'a', database: '1', uses: 'replicated' };
+    const cases = [
+      [[bare, bare], '', /^$/],
+      [[bare, member], '', /^$/],
+      [[member, member], 'head1', /^$/],
+      [[single, bare], '', /run again with -e drvs_copy_database_from=head1/],
+      [[single, bare], 'head2', /run again with -e drvs_copy_database_from=head1/],
+      [[single, bare], 'head1', /runs PostgreSQL 15 on port 5432, and the copy needs version 17/],
+      [[bare, bare], 'head1', /there is no database to copy/],
+      [[single, member], 'head1', /head1 runs on a database of its own, beside the replicated one/],
+      [[{ ...single, uses: 'other' }, bare], 'head1', /uses a PostgreSQL of the site/],
+      [[member, { ...member, database: '2' }], '', /head1, head2 do not all have the same databases/],
+      [[member, { ...member, secret: 'b' }], '', /do not all have the same secret files/],
+      [[{ ...bare, foreign_files: ['/etc/default/etcd'] }, bare], '', /would take over that service/],
+    ] as const;
+    const tasks = cases.map(([[head1, head2], drvs_copy_database_from], nth) => ({
+      debug: {
+        msg: `case ${nth} <{{ lookup('template', '${cwd}/roles/drvs/templates/servers/state-problems.j2') | default('', true) | trim }}>`,
+      },
+      vars: {
+        drvs_surveys: { head1, head2 },
+        drvs_survey: head1,
+        drvs_copy_database_from,
+        drvs_runs_patroni: true,
+        drvs_has_database: Boolean(head1.database || head2.database),
+        drvs_postgres_version: 17,
+        drvs_database_folder: '/data',
+        drvs_servers_folder: '/keys',
+      },
+    }));
+    const playbook = join(folder, 'cases.json');
+    writeFileSync(playbook, JSON.stringify([{ hosts: 'head1', gather_facts: false, tasks }]));
+    const { output } = run('ansible-playbook', '-i', 'head1,', playbook);
+    expect([...output.matchAll(/case \d+ <(.*?)>/g)].map(([, problems]) => problems)).toEqual(
+      cases.map(([, , expected]) => expect.stringMatching(expected)),
+    );
+  });
+});
 
 test('a folder with files is refused as a mount point', () => {
   const point = join(folder, 'pool');

@@ -8,6 +8,15 @@ drvs_upgrade: false
 # Per host: its IP address within the cluster, if ansible_host is a name or another address.
 drvs_address: "{{ ansible_host | default(inventory_hostname) }}"
 
+# Required with several servers: a free IPv4 address in their subnet, which people and nodes use (docs/operating/several-servers.md).
+drvs_virtual_address: ""
+# The VRRP router id of that address, from 1 to 255. No other virtual router in the subnet may have it.
+drvs_virtual_router_id: "{{ drvs_virtual_address.split('.') | last }}"
+# To turn one server into several: the host whose database they take over. Give it once, with -e.
+drvs_copy_database_from: ""
+# Let one of several servers export the pool, although its loss then stops all work.
+drvs_allow_pool_on_server: false
+
 # The first department. The final checks run in it.
 drvs_department: general
 

@@ -20,9 +20,15 @@
         owner: drvs-server
         mode: "0700"
       when: not drvs_backup_folder.stat.exists
+      throttle: 1
+
+    - name: Check that all servers share the folder
+      ansible.builtin.import_tasks: servers/backup-folder.yml
+      when: drvs_has_several_servers and not ansible_check_mode
 
 - name: Use the command line
   environment: "{{ drvs_cli_environment }}"
+  when: inventory_hostname == ansible_play_hosts | first
   block:
     - name: Read the repository
       ansible.builtin.command: drvs backup repository show --json

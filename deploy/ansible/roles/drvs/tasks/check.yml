@@ -20,6 +20,10 @@
   vars:
     drvs_problems: "{{ lookup('template', 'problems.j2') | default('', true) | trim }}"
 
+- name: Check what the servers already hold
+  ansible.builtin.import_tasks: survey.yml
+  when: drvs_is_one_of_several
+
 - name: Check a pool that the playbook does not create
   ansible.builtin.import_tasks: check-pool.yml
   when: drvs_is_pool_server and drvs_pool_device == ''

@@ -35,7 +35,9 @@
     needs_postgres: "{{ drvs_is_server and 'DATABASE_URL' not in drvs_server_settings and not names | select('match', 'postgresql-[0-9]+$') | list }}"
     wanted: >-
       {{ ['ca-certificates', 'curl', 'ipmitool', 'postgresql-client', 'restic'] * drvs_is_server
-         + ['postgresql'] * needs_postgres
+         + ['postgresql'] * (needs_postgres and not drvs_has_several_servers)
+         + ['keepalived', 'iputils-arping'] * drvs_is_one_of_several
+         + drvs_patroni_packages * drvs_runs_patroni
          + ['nfs-kernel-server', 'quota', 'e2fsprogs'] * drvs_is_pool_server
          + ['xfsprogs'] * (drvs_is_pool_server and drvs_pool_device != '')
          + (drvs_agent_recommends + drvs_node_packages) * drvs_is_node
@@ -80,6 +82,10 @@
         mode: "0644"
       loop: "{{ drvs_new_files }}"
       loop_control: { label: "{{ item | basename }}" }
+
+    - name: Prepare one of several servers
+      ansible.builtin.import_tasks: servers/before-packages.yml
+      when: drvs_is_one_of_several
 
     - name: Install the packages
       ansible.builtin.command:

@@ -63,5 +63,7 @@
       ansible.builtin.debug:
         msg: |-
           {{ drvs_job.stdout_lines | select | join(' ') }}
-          Sign in as admin at https://{{ drvs_address }}:{{ drvs_ports.api }}
-          The first password is in /var/lib/drvs-server/bootstrap.json of {{ inventory_hostname }}.
+          Sign in as admin at https://{{ drvs_server_address }}:{{ drvs_ports.api }}
+          The first password is in /var/lib/drvs-server/bootstrap.json of {{ first_server }}.
+      vars:
+        first_server: "{{ drvs_first_server | default('', true) or ('the server that started first' if drvs_has_several_servers else inventory_hostname) }}"
