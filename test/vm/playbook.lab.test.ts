@@ -1,54 +1,27 @@
 // The playbook turns bare Debian 13 guests into a cluster. The cases build on each other. test/packages/playbook.test.ts has its checks of the inventory.
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { startServers } from '../directories/servers.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { ROOT } from '../support/stack.js';
-import { ALLOW_FOR_EMULATION, DESK_ADDRESS, startBareSite } from './playbook/bare-site.js';
-import { SUDO_PASSWORD } from './playbook/bare-system.js';
+import { ALLOW_FOR_EMULATION, startBareSite } from './playbook/bare-site.js';
+import { DESK_ADDRESS, hosts, playbookOutput } from './playbook/desk.js';
 import { soon } from './site/site.js';
 
 jest.setTimeout(30 * 60_000);
 
-const LOG = join(ROOT, 'test/artifacts/playbook.log');
 const resources = new AsyncDisposableStack();
 let site: Awaited<ReturnType<typeof startBareSite>>;
 
 function startPlaybook(options = '', variables = {}) {
-  const hosts = (...machines) => ({
-    hosts: Object.fromEntries(machines.map(({ name, address }) => [name, { ansible_host: address }])),
-  });
-  const vars = {
-    ansible_user: 'admin',
-    ansible_become_password: SUDO_PASSWORD,
-    ansible_ssh_private_key_file: join(site.folder, 'key'),
-    ansible_ssh_common_args: '-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null',
-    ansible_timeout: 120,
-    drvs_packages: site.packages,
-    drvs_department: 'physics',
-    drvs_pool_device: '/dev/vdb',
-    drvs_backup_repository: '/mnt/nas/drvs',
-    ...variables,
-  };
   const children = {
     drvs_server: hosts(site.head),
     drvs_pool_server: hosts(site.files),
     drvs_nodes: hosts(...site.nodes),
   };
-  writeFileSync(join(site.folder, 'inventory.json'), JSON.stringify({ all: { vars, children } }));
-  return site.start(
-    `cd ansible; set -o pipefail; ansible-playbook -i ~/inventory.json site.yml ${options} | tee -a ${LOG}`,
-  );
+  return site.startPlaybook(children, { drvs_pool_device: '/dev/vdb', ...variables }, options);
 }
 
-/** @returns its output on one line, since Ansible folds messages */
-async function play(expectedCode, options?, variables?) {
-  appendFileSync(LOG, `\n${new Date().toISOString()} ${expect.getState().currentTestName}\n`);
-  const { code, output } = await startPlaybook(options, variables).done;
-  if (code !== expectedCode) throw new Error(`the playbook ended with ${code}:\n${output.slice(-4000)}`);
-  return output.replaceAll(/\s+/g, ' ');
-}
+const play = (expectedCode, options?, variables?) =>
+  playbookOutput(startPlaybook(options, variables), expectedCode);
 
 const json = async (command) => JSON.parse(await site.desk(`drvs ${command} --json`));
 
@@ -62,8 +35,6 @@ describeWith(
 )('Bare Debian 13 guests', () => {
   describeAsRoot('and the playbook', () => {
     beforeAll(async () => {
-      mkdirSync(join(ROOT, 'test/artifacts'), { recursive: true });
-      writeFileSync(LOG, '');
       site = await startBareSite(resources);
       await site.head.sh('mount --mkdir -t tmpfs -o mode=755 nas /mnt/nas');
     });

@@ -12,9 +12,11 @@ const INSTALLED = [
   'sssd-ldap libnss-sss autofs',
 ].flatMap(words);
 /** Besides what the DRVS packages depend on, and what the agent's recommends. */
-const MIRRORED = words(
+const MIRRORED = [
   'ca-certificates curl ipmitool postgresql postgresql-client restic nfs-kernel-server nfs-common xfsprogs quota',
-);
+  // For several servers.
+  'keepalived iputils-arping haproxy patroni python3-etcd etcd-server etcd-client openssl',
+].flatMap(words);
 
 const run = (program, ...args) =>
   execFileSync(program, args, {
@@ -62,20 +64,25 @@ function fillMirror(packages: string) {
     rm -r /var/lib/apt/lists/*`);
 }
 
-/** @param numbers the last parts of the machines' addresses */
-export function buildBareDisk(image: string, { packages, publicKey, numbers }) {
+/** Lets `admin` sign in with the key, and fills the mirror for the packages in that folder. */
+export function prepareBareSystem(packages: string, publicKey: Buffer) {
   if (!existsSync(BARE_SYSTEM)) install();
   fillMirror(packages);
-  for (const number of numbers)
-    write(
-      `etc/systemd/network/${number}.network`,
-      `[Match]\nMACAddress=52:54:00:00:00:${number}\n[Network]\nAddress=10.0.2.${number}/24\n`,
-    );
   inside(
     `echo admin:${SUDO_PASSWORD} | chpasswd --crypt-method SHA256; install -d -o admin /home/admin/.ssh; rm -f /etc/hostname`,
   );
   run('systemctl', '--root', BARE_SYSTEM, '--quiet', 'enable', 'systemd-networkd');
   run('systemctl', '--root', BARE_SYSTEM, '--quiet', 'disable', 'sssd', 'autofs');
+  write('home/admin/.ssh/authorized_keys', publicKey);
+}
+
+/** Copies the prepared system to a disk for guests. @param numbers the last parts of the machines' addresses */
+export function buildBareDisk(image: string, numbers: number[]) {
+  for (const number of numbers)
+    write(
+      `etc/systemd/network/${number}.network`,
+      `[Match]\nMACAddress=52:54:00:00:00:${number}\n[Network]\nAddress=10.0.2.${number}/24\n`,
+    );
   // QEMU loads the initrd from outside the disk, and building another takes ten minutes.
   write('etc/initramfs-tools/update-initramfs.conf', 'update_initramfs=no\n');
   // Under emulation on a busy host, udev needs longer than the default of 90 s.
@@ -84,6 +91,5 @@ export function buildBareDisk(image: string, { packages, publicKey, numbers }) {
     'etc/systemd/system.conf.d/slow.conf',
     '[Manager]\nDefaultDeviceTimeoutSec=600\nDefaultTimeoutStartSec=600\n',
   );
-  write('home/admin/.ssh/authorized_keys', publicKey);
   run('mke2fs', '-q', '-t', 'ext4', '-d', BARE_SYSTEM, image, '16G');
 }
