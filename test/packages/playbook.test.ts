@@ -83,11 +83,11 @@ describeWith('ansible')('Several servers', () => {
     expect(output).toContain("REDIS_URL names each server's own Redis");
   });
 
-  test("are refused the site's database, and the address of one of them", () => {
+  test("may be two on the site's database, and are refused the address of one of them", () => {
     const drvs_server_settings = { DATABASE_URL: 'postgresql://drvs@db.example.org/drvs' };
     const { output } = check({ drvs_server_settings, drvs_virtual_address: '127.0.0.2' }, children);
     expect(output).toContain('drvs_virtual_address is 127.0.0.2, which a host of the inventory has');
-    expect(output).toContain('only on a database that it replicates itself');
+    expect(output).not.toMatch(/quorum|Patroni/);
   });
 
   test('are refused where the playbook would have to choose between databases', () => {
