@@ -38,7 +38,7 @@ export async function guardSharedFolder(folder: string, calls: FileCalls, people
     .setAttribute(shared, ACL_ATTRIBUTES.acl, attributeOf(aclOf(people)))
     .catch(unless('ENOTSUP', 'ENOSPC', 'E2BIG', 'ERANGE'));
   if (result !== null || people.outsiders.length === 0) return;
-  if ((await readdir(shared.path)).length === 0) return shared.setMode(SETGID | 0o700);
+  if ((await readdir(shared.path)).length === 0) return await shared.setMode(SETGID | 0o700);
   throw new DrvsError(
     'StateConflict',
     'the storage pool cannot store the ACL that keeps other departments out of /home/shared',
