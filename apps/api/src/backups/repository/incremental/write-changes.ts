@@ -79,7 +79,7 @@ export async function writeChanges(
   const incremental = { volumes, round, jobs, readBytes: source.readBytes, checksWriters: true };
   const format =
     holeBytes > 0 ? { format: 3 as const, holeBytes } : { format: about.runs ? (3 as const) : (2 as const) };
-  return writeManifest(restic, { ...format, ...about, ...totals, createdAt, snapshot, incremental });
+  return await writeManifest(restic, { ...format, ...about, ...totals, createdAt, snapshot, incremental });
 }
 
 interface Parts {
