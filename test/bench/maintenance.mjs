@@ -12,7 +12,7 @@ const waitSeconds = Number(process.argv.find((word) => word.startsWith('--wait='
 if (!(waitSeconds > 0)) throw new Error('--wait takes a number of seconds, such as --wait=120');
 
 const folder = mkdtempSync(join(tmpdir(), 'drvs-reboots-'));
-Object.assign(process.env, standInReboot(folder, 5));
+Object.assign(process.env, standInReboot(folder, 'sleep 5'));
 const report = new Report();
 const stack = await startStack(NODES.length);
 const bash = (script) => stack.drvs('run', 'lab', 'bash', '-c', script);

@@ -1,12 +1,19 @@
 // The busy site as a university's queue. The cases run in this order, while the same jobs and sessions last.
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, jest, test } from '@jest/globals';
 import { startLinuxStack } from '../support/linux-stack.js';
 import { writeMockGpus } from '../support/mock-gpu.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { eventually } from '../support/stack.js';
+import {
+  pinnedPython,
+  standInHealth,
+  standInReboot,
+  writeFirstBootIds,
+} from '../support/stand-in-reboot.mjs';
 import { expectUnnoticedMaintenance } from './busy-site/maintenance.js';
-import { expectSameJobsRun, expectSessions, jobs, setUpBusySite } from './busy-site/site.js';
+import { expectSameJobsRun, expectSessions, jobs, NODES, setUpBusySite } from './busy-site/site.js';
 import { foundUniversity } from './busy-site/university.js';
 import { expectWeeklyClass } from './busy-site/weekly-class.js';
 import { rest, run, SLOW_MS } from './interactive/site.js';
@@ -20,17 +27,33 @@ const small = [
   { user: 'dario', options: '-p quimica', node: 'node2', id: '' },
   { user: 'eva', options: '-C ib', node: 'node1', id: '' },
 ];
-let cdi: string;
+/** Has the mock GPUs and the nodes' stand-in commands. */
+let host: string;
 
 const ssh = (user, line) => run(`ssh lab@drvs bash <<'END'\n${line}\nEND`, user);
 const sbatch = async (user, options, commands) =>
   (await ssh(user, `sbatch --parsable --open-mode=append ${options} --wrap '${commands}'`)).trim();
 
-function start() {
-  cdi = mkdtempSync(`${tmpdir()}/drvs-cdi-`);
-  writeMockGpus(cdi);
-  return startLinuxStack(2, { DRVS_SSH_PORT: '0', DRVS_CDI: cdi });
+async function start() {
+  host = mkdtempSync(`${tmpdir()}/drvs-host-`);
+  writeMockGpus(host);
+  const whileAway = `touch ${host}/down-$SLURMD_NODENAME; while [ -e ${host}/down-$SLURMD_NODENAME ]; do sleep 0.2; done`;
+  const commands = { ...standInReboot(host, whileAway), ...standInHealth(host) };
+  const stack = await startLinuxStack(2, { DRVS_SSH_PORT: '0', DRVS_CDI: host, ...commands });
+  writeFirstBootIds(stack.data, NODES);
+  return stack;
 }
+
+const machines = {
+  untilDown: (node) => eventually(`${node} is down`, async () => existsSync(`${host}/down-${node}`), 180_000),
+  async boot(node, fault) {
+    if (fault) writeFileSync(`${host}/fault-${node}`, fault);
+    rmSync(`${host}/down-${node}`);
+  },
+  repair: async (node) => rmSync(`${host}/fault-${node}`),
+  pinnedPython,
+  backupIntervalMs: 0,
+};
 
 async function prepare() {
   await foundUniversity();
@@ -38,10 +61,6 @@ async function prepare() {
     job.id = await sbatch(job.user, `--mem=30 ${job.options}`, SMALL_WORK);
     await untilOutput(job.user, job.id, 'started');
   }
-}
-
-async function restartAgent(node) {
-  for (const power of ['off', 'on']) await drvs(`node power ${power} ${node}`);
 }
 
 async function untilSameJobsRun() {
@@ -64,7 +83,7 @@ describeAsRoot('A full, busy site', () => {
     'openmpi',
   )('of three departments on two local nodes', () => {
     setUpBusySite({ start, prepare, options: { mpi: '-p long', container: '--exclude=node1' } });
-    afterAll(() => rmSync(cdi, { recursive: true }));
+    afterAll(() => rmSync(host, { recursive: true }));
 
     test('has the partitions and shares of the imported files', async () => {
       expect(await ssh('eva', 'sinfo -h -o "%P %N"')).toBe(
@@ -86,8 +105,8 @@ describeAsRoot('A full, busy site', () => {
       await untilSameJobsRun();
     });
 
-    test('is maintained during backups: each job starts once, and no session ends', () =>
-      expectUnnoticedMaintenance(restartAgent));
+    test('is rebooted by one command: each job starts once, no request fails and no session ends', () =>
+      expectUnnoticedMaintenance(machines));
 
     test('has kept each job on the nodes that it allows', async () => {
       expect(await nodesVisitedBy(jobs.container)).toEqual(['node2']);

@@ -7,7 +7,12 @@ import { startLinuxStack } from '../support/linux-stack.js';
 import { writeMockGpus } from '../support/mock-gpu.js';
 import { describeAsRoot } from '../support/requirements.js';
 import { eventually, type Stack, words } from '../support/stack.js';
-import { pinnedPython, standInReboot, writeFirstBootIds } from '../support/stand-in-reboot.mjs';
+import {
+  pinnedPython,
+  standInHealth,
+  standInReboot,
+  writeFirstBootIds,
+} from '../support/stand-in-reboot.mjs';
 
 jest.setTimeout(300_000);
 const NODES = ['node1', 'node2', 'node3'];
@@ -36,12 +41,10 @@ describeAsRoot('an unattended update', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'drvs-updates-'));
     writeMockGpus(folder);
-    const health = join(folder, 'health');
-    writeFileSync(health, `#!/bin/sh\n! cat ${folder}/fault-$SLURMD_NODENAME 2>/dev/null`, { mode: 0o755 });
     stack = await startLinuxStack(3, {
-      ...standInReboot(folder, AWAY_SECONDS),
+      ...standInReboot(folder, `sleep ${AWAY_SECONDS}`),
       DRVS_CDI: folder,
-      DRVS_HEALTH_COMMAND: health,
+      ...standInHealth(folder),
     });
     writeFirstBootIds(stack.data, NODES);
     await stack.rest('PUT', 'failures/settings', { mode: 'automatic' });

@@ -2,13 +2,24 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Each reboot adds its node to the file `reboots` in the folder. @returns the stack's variables */
-export function standInReboot(folder, awaySeconds) {
+/**
+ * Each reboot adds its node to the file `reboots` in the folder.
+ * @param whileAway a shell command, during which the agent hangs
+ * @returns the stack's variables
+ */
+export function standInReboot(folder, whileAway) {
   const script = `#!/bin/sh
 echo $SLURMD_NODENAME >>${folder}/reboots
-(sleep 0.5; kill -STOP $PPID; sleep ${awaySeconds}; date +%s%N >"\${DRVS_DRAIN_FILE%/*}/../boot-id"; kill -KILL $PPID) >/dev/null 2>&1 &`;
+(sleep 0.5; kill -STOP $PPID; ${whileAway}; date +%s%N >"\${DRVS_DRAIN_FILE%/*}/../boot-id"; kill -KILL $PPID) >/dev/null 2>&1 &`;
   writeFileSync(join(folder, 'reboot'), script, { mode: 0o755 });
   return { DRVS_REBOOT: join(folder, 'reboot'), DRVS_BOOT_ID_FILE: 'boot-id' };
+}
+
+/** A node fails with the text of the file `fault-NODE` in the folder, while that exists. @returns the stack's variables */
+export function standInHealth(folder) {
+  const script = `#!/bin/sh\n! cat ${folder}/fault-$SLURMD_NODENAME 2>/dev/null`;
+  writeFileSync(join(folder, 'health'), script, { mode: 0o755 });
+  return { DRVS_HEALTH_COMMAND: join(folder, 'health') };
 }
 
 /** @param data the stack's data folder */

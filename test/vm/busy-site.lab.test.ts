@@ -3,17 +3,54 @@ import { expectUnnoticedMaintenance } from '../e2e/busy-site/maintenance.js';
 import { setUpBusySite } from '../e2e/busy-site/site.js';
 import { tokens } from '../e2e/interactive/site.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { eventually } from '../support/stack.js';
 import { soon, startSite } from './site/site.js';
 
 /** Under emulation, backups without a break take two thirds of the nodes' CPU time. */
 const BACKUP_INTERVAL_MS = 150_000;
+const FAULT_FILE = '/etc/drvs/fault';
+const LICENCE_PORT = 27_000;
+/** The network and the mounts are set up after the boot, so the agent must not start by itself. */
+const SET_COMMANDS = `cd /etc/drvs
+printf '#!/bin/sh\nsystemctl disable drvs-agent; systemctl reboot' >reboot
+printf '#!/bin/sh\n! cat ${FAULT_FILE} 2>/dev/null' >health
+chmod 755 reboot health
+printf 'DRVS_REBOOT=/etc/drvs/reboot\nDRVS_HEALTH_COMMAND=/etc/drvs/health\n' >>agent.conf`;
 
 let site: Awaited<ReturnType<typeof startSite>>;
+
+const machineOf = (name) => site.nodes.find((node) => node.name === name);
+
+const machines = {
+  untilDown: (name) =>
+    eventually(`${name} shuts down`, async () => machineOf(name).restarts > 0, 20 * 60_000),
+  async boot(name, fault) {
+    await machineOf(name).untilUp();
+    if (fault) await machineOf(name).sh(`echo ${fault} >${FAULT_FILE}`);
+    await machineOf(name).sh(`${site.mounts}; systemctl enable --now drvs-agent`);
+  },
+  repair: (name) => machineOf(name).sh(`rm ${FAULT_FILE}`),
+  // The echo after the wait shows that the connection has lasted.
+  pinnedPython: (wait) => `import os, socket, time
+licence = socket.create_connection(("${site.server.address}", ${LICENCE_PORT}))
+print("pinned", flush=True)
+${wait}
+licence.sendall(b"x"); assert licence.recv(1) == b"x"; licence.close()`,
+  backupIntervalMs: BACKUP_INTERVAL_MS,
+};
+
+/** The file server also plays a licence server, outside the DRVM. */
+async function startLicenceServer() {
+  await site.server.sh(
+    `systemd-run systemd-socket-activate --listen=0.0.0.0:${LICENCE_PORT} --accept --inetd cat`,
+  );
+  await site.drvs('drvm', 'network', 'lab', '--outbound', `${site.server.address}/32`);
+}
 
 /** The part of a local stack's interface that the busy site uses. */
 async function start() {
   await using starting = new AsyncDisposableStack();
-  site = await startSite(starting, { variables: { DRVS_SSH_PORT: '0' } });
+  site = await startSite(starting, { variables: { DRVS_SSH_PORT: '0' }, beforeJoin: SET_COMMANDS });
   await site.drvs('tenant', 'create', 'fisica');
   await site.drvs('folder', 'add', '/srv/software', '--tenant', 'fisica');
   const resources = starting.move();
@@ -58,8 +95,11 @@ describeAsRoot('A full, busy site', () => {
   )('on two QEMU nodes with an NFS pool', () => {
     setUpBusySite({ start, mpi: 'PATH=/srv/software/openmpi/bin:$PATH', pollSeconds: 10 });
     test(
-      'reboots each node during backups: each job starts once, and no session ends',
-      () => expectUnnoticedMaintenance(site.reboot, BACKUP_INTERVAL_MS),
+      'is rebooted by one command: each job starts once, no request fails and no session ends',
+      async () => {
+        await startLicenceServer();
+        await expectUnnoticedMaintenance(machines);
+      },
       40 * 60_000,
     );
     test("keeps a project's folder to its members", expectProjectFolder, 15 * 60_000);

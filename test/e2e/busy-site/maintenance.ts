@@ -1,49 +1,122 @@
+// One command reboots both nodes of the busy site, while backups run, a service answers, a job is pinned and a node turns bad.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
-import { rest, run, stack } from '../interactive/site.js';
-import { expectResults, expectSameJobsRun, expectSessions, NODES } from './site.js';
+import { eventually } from '../../support/stack.js';
+import { enter } from '../interactive/applications.js';
+import { rest, run, SLOW_MS, stack } from '../interactive/site.js';
+import { outputOf, submit, untilJob } from '../people/lab.js';
+import { expectResults, expectSameJobsRun, expectSessions } from './site.js';
 
-/** Maintains each node in turn, with the defaults, while one backup follows another. */
-export async function expectUnnoticedMaintenance(reboot, backupIntervalMs = 0) {
+/** What differs between local and emulated nodes. */
+export interface Machines {
+  /** Resolves when the node's reboot command has taken it down. */
+  untilDown(node: string): Promise<void>;
+  boot(node: string, fault?: string): Promise<void>;
+  repair(node: string): Promise<void>;
+  /** Python that prints `pinned`, and holds a connection that cannot move until `wait` has run. */
+  pinnedPython(wait: string): string;
+  backupIntervalMs: number;
+}
+
+const RELEASE = '/home/shared/release';
+const FAULT = 'bad memory';
+const until = (what, condition) => eventually(what, condition, SLOW_MS);
+
+export async function expectUnnoticedMaintenance(machines: Machines) {
+  const browser = await startService();
+  const pinned = await startPinnedJob(machines);
   expect(await stack.json('node', 'drain', 'node1', '--dry-run')).toMatchObject({ isComplete: false });
   const preview = await stack.json('node', 'drain', 'node1', '--dry-run', '--then', 'save');
   expect(preview).toEqual({ ...preview, isComplete: true });
 
   const over = new AbortController();
-  const backups = (async () => {
+  async function repeat(intervalMs, action) {
+    const results = [];
     while (!over.signal.aborted) {
-      const interval = sleep(backupIntervalMs, undefined, over).catch(() => {});
-      await Promise.all([stack.json('backup', 'create', 'lab'), interval]);
+      const interval = sleep(intervalMs, undefined, over).catch(() => {});
+      results.push((await Promise.all([action(), interval]))[0]);
     }
-  })();
-  const maintenance = maintain(reboot).finally(() => over.abort());
-  const [{ error, result }] = await Promise.all([maintenance, backups]);
+    return results;
+  }
+  const [{ error, result }, , responses] = await Promise.all([
+    maintain(machines, pinned).finally(() => over.abort()),
+    repeat(machines.backupIntervalMs, () => stack.json('backup', 'create', 'lab')),
+    repeat(500, () => browser.get('/page').then(({ status, text }) => `${status} ${text}`, String)),
+  ]);
+  process.stderr.write(`the service got ${responses.length} requests\n`);
   expect(error).toBeNull();
+  expect([...new Set(responses)]).toEqual(['200 hello\n']);
+  expect(await rest('GET', 'drvms/lab/services/web', undefined, 'eva')).toMatchObject({ restarts: 0 });
   for (const { drained } of result.nodes)
     expect(drained.parked.flatMap(({ savedJobs }) => savedJobs)).not.toEqual([]);
   await expectSessions();
   await expectSameJobsRun();
   await expectResults();
+  await untilJob(pinned, { state: 'COMPLETED', restarts: 0 });
+  expect(await outputOf('eva', pinned)).toBe('pinned\n');
   await stack.json('backup', 'verify', 'lab');
 }
 
-async function maintain(reboot) {
-  const { id } = await rest('POST', 'maintenances', { nodes: NODES });
-  const rebooted = new Set();
-  for (; ; await sleep(300)) {
-    const operation = await rest('GET', `operations/${id}`);
-    if (operation.endedAt) return operation;
-    const [node] = operation.awaits ?? [];
-    if (node === undefined || rebooted.has(node)) continue;
-    await reboot(node);
-    rebooted.add(node);
-    expect(await rest('GET', 'drvms/lab')).toMatchObject({ state: 'running' });
-    await expectSessions();
-    // Ana removes the program that her job runs, as `make clean` does.
-    await run('ssh lab@drvs rm -f mpi-squares');
-    // The queue accepts a job that needs the node.
-    await run(`ssh lab@drvs 'scancel $(sbatch --parsable -N 2 --wrap true)'`, 'eva');
-    expect(await run(`ssh lab@drvs sinfo -h -n ${node} -o %T`, 'eva')).toBe('drained\n');
-    await stack.json('op', 'continue', id);
-  }
+async function startService() {
+  await run(`ssh lab@drvs 'echo hello >page'`, 'eva');
+  const web = { name: 'web', port: 8000, memoryMiB: 40, command: ['python3', '-m', 'http.server'] };
+  const { application } = await rest('POST', 'drvms/lab/services', web, 'eva');
+  return enter(application, 'eva');
+}
+
+async function startPinnedJob({ pinnedPython }: Machines) {
+  const wait = (condition) => `while ${condition}: time.sleep(2)`;
+  const python = `${pinnedPython(wait(`not os.path.exists("${RELEASE}")`))}\n${wait('os.path.exists("/home/shared/hold")')}`;
+  const id = await submit(
+    'eva',
+    '-w node2 --mem=25 --open-mode=append',
+    `exec python3 <<'END'\n${python}\nEND`,
+  );
+  await until('the job is pinned', async () => {
+    expect([await outputOf('eva', id), await rest('GET', `drvms/lab/jobs/${id}`)]).toMatchObject([
+      'pinned\n',
+      {},
+    ]);
+    return true;
+  });
+  return id;
+}
+
+async function maintain(machines: Machines, pinned) {
+  const { id } = await stack.json('node', 'maintain', '--all', '--reboot', '--no-wait');
+  const untilEnded = () =>
+    until('the maintenance ends', async () => {
+      const operation = await rest('GET', `operations/${id}`);
+      return operation.endedAt && operation;
+    });
+
+  await machines.untilDown('node1');
+  await expectServedWithout('node1');
+  await machines.boot('node1', FAULT);
+  expect(JSON.stringify((await untilEnded()).error)).toContain(`node1 failed its health check: ${FAULT}`);
+  expect(await run('ssh lab@drvs sinfo -R', 'eva')).toContain(FAULT);
+  await machines.repair('node1');
+  await stack.json('op', 'retry', id);
+
+  await until('the pinned job holds up its node', async () => {
+    const { items } = await rest('GET', 'events?order=newest&limit=500');
+    return items.some(({ kind }) => kind === 'maintenance.blocked');
+  });
+  await untilJob(pinned, { state: 'RUNNING', nodes: ['node2'] });
+  await expectSameJobsRun();
+  await run(`ssh lab@drvs touch ${RELEASE}`, 'eva');
+  await machines.untilDown('node2');
+  await expectServedWithout('node2');
+  await machines.boot('node2');
+  return untilEnded();
+}
+
+async function expectServedWithout(node) {
+  expect(await rest('GET', 'drvms/lab')).toMatchObject({ state: 'running' });
+  await expectSessions();
+  // Ana removes the program that her job runs, as `make clean` does.
+  await run('ssh lab@drvs rm -f mpi-squares');
+  // The queue accepts a job that needs the node.
+  await run(`ssh lab@drvs 'scancel $(sbatch --parsable -N 2 --wrap true)'`, 'eva');
+  expect(await run(`ssh lab@drvs sinfo -h -n ${node} -o %T`, 'eva')).toBe('drained\n');
 }

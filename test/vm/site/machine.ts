@@ -71,11 +71,15 @@ export class Machine {
       cd /sys/class/net; for port in eth*; do ip link set $port master lan up; done`);
   }
 
+  /** How often the guest has restarted. */
+  get restarts() {
+    return readFileSync(this.#console, 'latin1').split('reboot: Restarting system').length - 1;
+  }
+
   async reboot() {
-    const restarts = () => readFileSync(this.#console, 'latin1').split('reboot: Restarting system').length;
-    const before = restarts();
+    const before = this.restarts;
     await this.sh('systemd-run --on-active=3 --timer-property=AccuracySec=1s systemctl reboot');
-    await eventually(`${this.name} shuts down`, async () => restarts() > before, 300_000);
+    await eventually(`${this.name} shuts down`, async () => this.restarts > before, 300_000);
     await this.untilUp();
   }
 

@@ -21,8 +21,14 @@ export const exportPool = (
   /export/scratch 10.0.2.0/24(rw,sync,no_subtree_check,fsid=3)
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
-/** @param resources gets all that is started */
-export async function startSite(resources: AsyncDisposableStack, { system, variables } = {}) {
+/**
+ * @param resources gets all that is started
+ * @param options `beforeJoin` is a script for each node, once it has the agent's package
+ */
+export async function startSite(
+  resources: AsyncDisposableStack,
+  { system, variables, beforeJoin = '' } = {},
+) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
   resources.defer(() => rmSync(folder, { recursive: true }));
   await buildDisk(join(folder, 'disk.img'), system);
@@ -62,7 +68,9 @@ export async function startSite(resources: AsyncDisposableStack, { system, varia
   const mounts = `mount --mkdir ${server.address}:/export/pool /mnt/pool
     mount --mkdir ${server.address}:/export/scratch /scratch
     mount --mkdir ${server.address}:/export/software /srv/software`;
-  await Promise.all(nodes.map((node) => node.sh(`${mounts}; dpkg -i /packages/drvs-agent_*.deb`)));
+  await Promise.all(
+    nodes.map((node) => node.sh(`${mounts}; dpkg -i /packages/drvs-agent_*.deb\n${beforeJoin}`)),
+  );
   await nodes[0].sh('drvs-agent init-pool /mnt/pool');
   for (const node of nodes) {
     const [line] = /drvs-agent join .*/.exec((await drvs('node', 'enroll-token')).stderr);
@@ -81,14 +89,7 @@ export async function startSite(resources: AsyncDisposableStack, { system, varia
     running.catch(() => {});
     return running.child;
   };
-  /** The network and the mounts are set up after the boot, and so the agent starts after them. */
-  async function reboot(name) {
-    const node = nodes.find((each) => each.name === name);
-    await node.sh('systemctl disable drvs-agent');
-    await node.reboot();
-    await node.sh(`${mounts}; systemctl enable --now drvs-agent`);
-  }
-  return { folder, reboot, spawn, url: api.url, token, drvs, drvsAs, rest, server, nodes };
+  return { folder, mounts, spawn, url: api.url, token, drvs, drvsAs, rest, server, nodes };
 }
 
 /** The guests' disks are discarded, and with them the cause of a failure. */
