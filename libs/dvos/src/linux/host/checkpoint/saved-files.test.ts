@@ -154,7 +154,8 @@ test('only locks on files that other tasks can open need a freeze', () => {
 });
 
 test('only established connections that leave the DRVM pin a task', () => {
-  const row = (peer, state = '01') => `   0: 050112C6:9C40 ${peer} ${state} 00000000:00000000`;
+  const row = (peer, state = '01') =>
+    `   0: 050112C6:9C40 ${peer} ${state} 00000000:00000000 00:00000000 00000000  1000        0 4711`;
   const table = [
     row('0100007F:0050'),
     row('070112C6:0050'),
