@@ -5,11 +5,9 @@ import { invocationOf } from './job-submission.js';
 import { type CrontabEntry, crontabError, normalizedCrontab, readCrontab } from './jobs/cron/crontab-file.js';
 import { nextStartOf } from './jobs/cron/recurrence.js';
 import type { NewJob } from './jobs/jobs.js';
-import type { Submission } from './jobs/records/job-record.js';
+import type { Person } from './jobs/services/services.js';
 import type { SlurmDeps } from './slurm/invocation.js';
 import { batchJobOf } from './slurm/sbatch.js';
-
-type Person = Pick<Submission, 'user' | 'personId'>;
 
 const NOT_RECURRING = ['array', 'begin', 'wait', 'test-only'];
 const MAX_NAME_CHARACTERS = 100;

@@ -63,6 +63,12 @@ export const TOKEN_PREFIX = 'token:';
 /** The id of whom `personOf` names. A token without an owner must not pass for a user of its name. */
 export const submitterIdOf = (actor: Actor): string => ownerIdOf(actor) ?? `${TOKEN_PREFIX}${actor.tokenId}`;
 
+/** Whose work a request to a DRVM starts. */
+export const submitterOf = (actor: Actor): { user: string; personId: string } => ({
+  user: personOf(actor),
+  personId: submitterIdOf(actor),
+});
+
 /** @param tx bound to the actor */
 export async function personIdOf(tx: Transaction, { tokenId, userId, limited }: Actor): Promise<string> {
   if (limited?.isPerson) return limited.ownerId!;

@@ -27,7 +27,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { hasDepartments } from '../access/departments.js';
 import { peopleSettingsOf } from '../access/drvm-people.js';
-import { personOf, submitterIdOf } from '../access/person.js';
+import { submitterOf } from '../access/person.js';
 import { moveGroupsOf } from '../drain/move-groups.js';
 import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { requireReplicas } from '../placement/drvm-request.js';
@@ -114,8 +114,7 @@ export class ProcessesService {
     if (request.node !== null) requireOpen(closedNodes(found), request.node, 'node');
     const params = {
       ...request,
-      user: personOf(actor),
-      personId: submitterIdOf(actor),
+      ...submitterOf(actor),
       replicate: replicate || undefined,
       avoid: [...request.avoid, ...nodesToAvoid(found)],
     };

@@ -15,7 +15,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { personOf, submitterIdOf } from '../../drvms/access/person.js';
+import { personOf, submitterOf } from '../../drvms/access/person.js';
 import { type DrvmRow, onDrvm } from '../../drvms/model/drvm-view.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import { ASK_FOR_MS, submitOnce } from '../../drvms/processes/submit-once.js';
@@ -78,7 +78,7 @@ export class JobQueueService {
     signal?: AbortSignal,
   ): Promise<JobRow> {
     const found = await this.toChange(actor, drvm);
-    const params = { ...request, requestKey, user: personOf(actor), personId: submitterIdOf(actor) };
+    const params = { ...request, requestKey, ...submitterOf(actor) };
     const send = async (options: RpcCallOptions): Promise<JobRow> => {
       const reply =
         like === undefined

@@ -39,7 +39,7 @@ const MAX_COMMAND_BYTES = 256 * 1_024;
 const PAUSE_MS = 60_000;
 
 export type ServiceDeps = CapacityDeps & RowDeps & MailDeps & Parts<'people' | 'files'> & { runs: Runs };
-type Person = Pick<Submission, 'user' | 'personId'>;
+export type Person = Pick<Submission, 'user' | 'personId'>;
 
 export class Services {
   /** Two people must not get one name. */
