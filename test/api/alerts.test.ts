@@ -101,6 +101,7 @@ describe('alerts', () => {
       'power-failed',
       'quarantined-data',
       'quota-nearly-used',
+      'server-down',
     ]);
     const [{ name }] = (await rules()) as [AlertRuleView];
     const off = (await api.admin.delete<Problem>(`/alert-rules/${name}`)).expect(409);
@@ -118,6 +119,25 @@ describe('alerts', () => {
     expect((await rules()).filter(({ metric }) => metric === 'drvm.unprotected')).toMatchObject([
       { name: 'drvm-unprotected-default', enabled: true },
     ]);
+  });
+
+  test('a lost server raises an alert until an API process runs on it again', async () => {
+    const start = (...servers) =>
+      database.pool.query('INSERT INTO api_process (id, listener) VALUES (gen_random_uuid(), $1)', [
+        { host: 'debian', servers, ownExpiresAtMs: null, siteExpiresAtMs: null },
+      ]);
+    const lost = async () => (await alerts()).filter(({ rule }) => rule === 'server-down');
+    await start('head1', 'head2', 'head3');
+    await start('head3', 'head1', 'head2');
+    await watch.check(Date.now());
+    await watch.check(Date.now() + 181_000);
+    expect(await lost()).toMatchObject([{ subject: 'server/head2', state: 'firing' }]);
+    await start('head2', 'head1', 'head3');
+    await watch.check(Date.now() + 182_000);
+    expect(await lost()).toEqual([]);
+    await database.pool.query(
+      `DELETE FROM api_process WHERE listener ->> 'host' = 'debian' AND listener -> 'servers' <> '[]'`,
+    );
   });
 
   test('a rule fires after its wait, tells by mail and webhook once, and is resolved past its second threshold', async () => {

@@ -162,6 +162,7 @@ describeWith(
       const [first] = site.servers;
       const { token } = JSON.parse(await first.sh('cat /etc/drvs/playbook.json'));
       await first.reinstall();
+      await eventually('its alert is pending', () => site.desk('drvs alert list | grep server/head1'));
       expect(await site.play(2, '--limit head1')).toContain('this run lacks head2, head3');
       await site.play(0, '--tags packages,firewall,server,backups', { drvs_token: token });
       await site.untilAllServe();

@@ -88,6 +88,7 @@ export const ALERT_METRICS = [
   'checkpoint.failed',
   'drvm.disk',
   'node.unhealthy',
+  'server.down',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 

@@ -114,7 +114,7 @@ export class AlertsService {
     return this.database.as(actor, async (tx) => {
       const tenantId = input.tenant ? (await findTenant(tx, input.tenant)).id : actor.tenantId;
       requireWritable(actor, { tenantId });
-      if (tenantId !== null && /^(node|power)\./.test(input.metric)) {
+      if (tenantId !== null && /^(node|power|server)\./.test(input.metric)) {
         throw new DrvsError(
           'InvalidInput',
           msg`${input.metric} is a node metric, which a department's rule cannot use`,

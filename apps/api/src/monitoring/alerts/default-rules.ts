@@ -49,6 +49,8 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'warning',
   },
   anyFault('node-unhealthy', 'node.unhealthy', 'critical'),
+  // A server's reboot takes less time.
+  { ...anyFault('server-down', 'server.down', 'critical'), forSeconds: 180 },
   anyFault('quarantined-data', 'node.quarantine', 'critical'),
   anyFault('database-restored', 'database.restored', 'critical'),
   {

@@ -1,6 +1,7 @@
 import type { AlertMetric } from '@drvs/contracts';
 import { WITH_SLICES } from '../../drvms/model/drvm-view.js';
 import { protectionOf } from '../../drvms/model/protection.js';
+import { lostServers } from '../../platform/api-processes/api-processes.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { certificateExpiries } from '../metrics/certificate-expiries.js';
 
@@ -37,9 +38,12 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'webhook.dead': 'dead deliveries that have not been redelivered',
   'certificate.expiry': 'whole days until a certificate or an authority expires',
   'database.restored': '1 while a restored database awaits confirmation',
+  'server.down': '1 while one of several servers has no API process that reaches the database',
 };
 
-const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificate.expiry'>, string>> = {
+const SQL: Readonly<
+  Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificate.expiry' | 'server.down'>, string>
+> = {
   'node.down': `SELECT 'node/' || name AS subject, NULL::text AS tenant_id,
     greatest(0, extract(epoch FROM now() - last_seen_at))::float8 AS value
     FROM node WHERE last_seen_at IS NOT NULL AND wanted_state <> 'off'
@@ -105,6 +109,8 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
 export async function measure(tx: Transaction, metric: AlertMetric): Promise<Measurement[]> {
   if (metric === 'drvm.unprotected') return measureProtection(tx);
   if (metric === 'certificate.expiry') return measureExpiry(tx);
+  if (metric === 'server.down')
+    return (await lostServers(tx)).map((name) => ({ subject: `server/${name}`, tenantId: null, value: 1 }));
   const rows = await tx.$queryRawUnsafe<
     { subject: string; tenant_id: string | null; drvm_id?: string | null; value: number | null }[]
   >(SQL[metric]);

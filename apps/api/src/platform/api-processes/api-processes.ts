@@ -16,6 +16,8 @@ const ROWS_KEPT_MS = 86_400_000;
 /** How a process serves its port, for whichever process diagnoses or alerts. */
 interface Listener {
   host: string;
+  /** Its DRVS_SERVERS. */
+  servers?: string[];
   /** It takes plain HTTP from other machines, and trusts no reverse proxy. */
   isPlain: boolean;
   ownExpiresAtMs: number | null;
@@ -28,6 +30,12 @@ export async function liveListeners(tx: Transaction): Promise<Listener[]> {
   const rows = await tx.$queryRaw<{ listener: Listener }[]>`SELECT listener FROM api_process
     WHERE listener IS NOT NULL AND ended_at IS NULL AND seen_at >= now() - make_interval(secs => ${GONE_AFTER_MS / 1_000}::float8)`;
   return rows.map(({ listener }) => listener);
+}
+
+/** The servers that a live API process names, and on which none lives. */
+export async function lostServers(tx: Transaction): Promise<string[]> {
+  const lists = (await liveListeners(tx)).map(({ servers = [] }) => servers);
+  return [...new Set(lists.flat()).difference(new Set(lists.map(([own]) => own)))].sort();
 }
 
 /**

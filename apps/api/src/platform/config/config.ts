@@ -47,6 +47,8 @@ const Environment = z.object({
   DRVS_TLS_NAMES: listOf(z.union([z.ipv4(), z.ipv6(), z.hostname()], 'a host name or an IP address')),
   /** With TLS on: networks from which plain HTTP is accepted all the same. */
   DRVS_PLAIN_HTTP_FROM: listOf(z.union([z.cidrv4(), z.cidrv6()], 'a network such as 10.0.0.0/24')),
+  /** With several servers: their names, with this one's first. */
+  DRVS_SERVERS: listOf(z.string().min(1)),
   /** Where the portal's server listens; what is not the API's is handed on to it. */
   PORTAL_URL: address.optional(),
   /** Below which a reverse proxy shows DRVS, such as /drvs. The portal has to be built for the same. */
@@ -115,6 +117,8 @@ export interface Config {
   databasePool: number;
   measureMs: number;
   trustProxy: boolean;
+  /** This server's name and then the others'. Empty with one server. */
+  servers: string[];
   /** Entries of X-Forwarded-For before those of the proxies are the client's own claim. */
   proxyCount: number;
   localPowerSocket: string | null;
@@ -193,6 +197,7 @@ function configOf(env: z.infer<typeof Environment>): Config {
     databasePool: env.DRVS_DATABASE_POOL,
     measureMs: env.DRVS_MEASURE_MS,
     trustProxy: env.DRVS_TRUST_PROXY !== 'false',
+    servers: env.DRVS_SERVERS,
     proxyCount: Number(env.DRVS_TRUST_PROXY) || 1,
     localPowerSocket: env.DRVS_LOCAL_POWER ?? null,
     backupFolder: resolve(env.DRVS_BACKUP_FOLDER ?? join(env.DRVS_DATA, 'backups')),

@@ -77,6 +77,7 @@ export class ServerCertificates extends RecurringService {
     if (tls) await this.#renewOwn(tls, now);
     await this.processes.describe({
       host: hostname(),
+      servers: this.config.servers,
       isPlain: this.#isPlain,
       ownExpiresAtMs: this.#own?.identity.expiresAtMs ?? null,
       siteExpiresAtMs: this.#site?.expiresAtMs ?? null,

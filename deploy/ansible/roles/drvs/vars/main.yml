@@ -67,6 +67,7 @@ drvs_database_location: "127.0.0.1:{{ drvs_ports.database_proxy }}/drvs-server?s
 drvs_written_settings: >-
   {{ drvs_server_settings | combine(
      {'DRVS_TLS_NAMES': [drvs_virtual_address, drvs_server_settings.get('DRVS_TLS_NAMES')] | select | join(',')} if drvs_has_several_servers else {},
+     {'DRVS_SERVERS': ([inventory_hostname] + groups.drvs_server | reject('eq', inventory_hostname) | sort) | join(',')} if drvs_has_several_servers else {},
      {'DATABASE_URL': 'postgresql://drvs-server:' ~ drvs_passwords.api ~ '@' ~ drvs_database_location} if drvs_runs_patroni else {}) }}
 
 drvs_pool_host: "{{ groups.drvs_pool_server | default([]) | first | default('') }}"

@@ -33,6 +33,7 @@ const OF_NODES = [
   'node.unhealthy',
   'power.failed',
   'database.restored',
+  'server.down',
 ];
 const SEVERITIES = ['info', 'warning', 'critical'] as const;
 const MINUTE_S = 60;
