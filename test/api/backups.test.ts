@@ -206,7 +206,14 @@ describeWith('restic')('A backup', () => {
     await addImage({ name: 'installer', digest: diskDigest, sizeBytes: disk.length, files: 0 });
     await create('pair', {
       ...{ dvos: 'vm', guests: 2, shutdownSeconds: 300, memoryMiB: 1_024, nodes: ['node6'] },
-      ...{ image: 'installer', firmware: 'uefi', diskBus: 'sata', networkCard: 'e1000', cdrom: true },
+      ...{
+        image: 'installer',
+        firmware: 'uefi',
+        diskBus: 'sata',
+        networkCard: 'e1000',
+        osType: 'windows',
+        cdrom: true,
+      },
       userData: '#cloud-config\n',
     });
     const user = await db.user.create({

@@ -13,7 +13,7 @@ export const RESTORED = {
     ceilingCpuMilli ceilingMemoryMiB ceilingDiskGiB ceilingNetworkMbps`),
   /** In the column `request`. */
   NewDrvm: list(`policy require forbid tolerate spreadOver applications accounts guests shutdownSeconds
-    firmware diskBus networkCard cdrom userData`),
+    firmware diskBus networkCard osType cdrom userData`),
   tables: list('DeviceAllocation DrvmAffinity'),
 };
 

@@ -6,6 +6,12 @@ export const GuestHardware = z.object({
   firmware: z.enum(['bios', 'uefi']).describe('For vm: by default that of the image'),
   diskBus: z.enum(['virtio', 'sata']).describe('For vm: by default that of the image'),
   networkCard: z.enum(['virtio', 'e1000']).describe('For vm: by default that of the image'),
+  osType: z
+    .enum(['other', 'windows'])
+    .optional()
+    .describe(
+      "For vm: windows gets a clock in local time, and Hyper-V's interfaces; by default that of the image",
+    ),
   cdrom: z
     .boolean()
     .describe('For vm: the image is an installation CD, and disks begin empty; set for an ISO'),
@@ -17,8 +23,15 @@ export const hardwareOf = ({
   firmware = 'bios',
   diskBus = 'virtio',
   networkCard = 'virtio',
+  osType,
   cdrom = false,
-}: Partial<GuestHardware>): GuestHardware => ({ firmware, diskBus, networkCard, cdrom });
+}: Partial<GuestHardware>): GuestHardware => ({
+  firmware,
+  diskBus,
+  networkCard,
+  ...(osType && { osType }),
+  cdrom,
+});
 
 export const MAX_GUEST_DISKS = 16;
 

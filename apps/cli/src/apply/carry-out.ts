@@ -135,7 +135,7 @@ async function setDrvm(shell: Shell, change: Change, wanted: Drvm, current: Curr
   const others = change.differences.filter(({ key }) => !/^(queue|projects)\./.test(key));
   const differsIn = (part: string): boolean =>
     change.differences.some(({ key }) => key.startsWith(`${part}.`));
-  const { owner, openTo, shutdownSeconds, firmware, diskBus, networkCard, reservations, ...size } =
+  const { owner, openTo, shutdownSeconds, firmware, diskBus, networkCard, osType, reservations, ...size } =
     Object.fromEntries(others.map(({ key, to }) => [key, to])) as Drvm;
   if (differsIn('queue')) await setQueue(shell, drvm, wanted);
   // A DRVM cannot have both an owner and other departments.
@@ -143,10 +143,10 @@ async function setDrvm(shell: Shell, change: Change, wanted: Drvm, current: Curr
   if (openTo) await setDepartments(shell, drvm, openTo);
   if (differsIn('projects')) await setProjects(api, drvm, wanted.projects!);
   if (owner) await api.put('/drvms/{drvm}/owner', { drvm, body: { owner } });
-  if (shutdownSeconds ?? firmware ?? diskBus ?? networkCard)
+  if (shutdownSeconds ?? firmware ?? diskBus ?? networkCard ?? osType)
     await api.patch('/drvms/{drvm}/guests', {
       drvm,
-      body: { shutdownSeconds, firmware, diskBus, networkCard },
+      body: { shutdownSeconds, firmware, diskBus, networkCard, osType },
     });
   if (Object.keys(size).length > 0) {
     const response = await api.patch('/drvms/{drvm}', { drvm, body: toApi(size) });

@@ -137,6 +137,7 @@ function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
       firmware: view.firmware,
       diskBus: view.diskBus,
       networkCard: view.networkCard,
+      osType: view.osType ?? 'other',
     }),
     replicas: view.memoryReplicas ?? view.replicas,
     onDemand: view.onDemand,

@@ -15,7 +15,7 @@ const MAX_FILE_BYTES = 4 * MAX_USER_DATA_BYTES;
 
 /** The file of `--user-data` is read before the action runs, which gets its text. */
 export function addGuestOptions(command: Command, shell: Shell): Command {
-  const { firmware, diskBus, networkCard } = GuestHardware.shape;
+  const { firmware, diskBus, networkCard, osType } = GuestHardware.shape;
   const hardware = (flags: string, what: string, choices: readonly string[]): Option =>
     new Option(flags, `${what} of the guests of a vm DRVM; a new DRVM has that of its image`).choices(
       choices,
@@ -29,6 +29,7 @@ export function addGuestOptions(command: Command, shell: Shell): Command {
     .addOption(hardware('--firmware <type>', 'firmware', firmware.options))
     .addOption(hardware('--disk-bus <type>', 'disk controller', diskBus.options))
     .addOption(hardware('--network-card <type>', 'network card', networkCard.options))
+    .addOption(hardware('--os-type <type>', 'operating system', osType.unwrap().options))
     .option('--user-data <file>', 'cloud-init data for the first boot of the guests of a vm DRVM')
     .hook('preAction', async () => {
       const file: string | undefined = command.getOptionValue('userData');
@@ -37,6 +38,6 @@ export function addGuestOptions(command: Command, shell: Shell): Command {
 }
 
 export function guestSettings(options: GuestOptions): GuestSettingsChange {
-  const { shutdownTimeout, firmware, diskBus, networkCard, userData } = options;
-  return { shutdownSeconds: shutdownTimeout, firmware, diskBus, networkCard, userData };
+  const { shutdownTimeout, firmware, diskBus, networkCard, osType, userData } = options;
+  return { shutdownSeconds: shutdownTimeout, firmware, diskBus, networkCard, osType, userData };
 }

@@ -60,7 +60,7 @@ export function registerGuest(program: Command, shell: Shell): void {
       const lines = [
         body.shutdownSeconds !== undefined &&
           `the guests of ${drvm} have ${body.shutdownSeconds} s to shut down\n`,
-        (body.firmware ?? body.diskBus ?? body.networkCard) &&
+        (body.firmware ?? body.diskBus ?? body.networkCard ?? body.osType) &&
           'the hardware changes at `drvs guest restart`, or at the next start\n',
         body.userData !== undefined && 'the user data applies after `drvs guest reset`\n',
       ].filter(Boolean);

@@ -105,5 +105,5 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
   );
 }
 
-export const hardwareText = ({ firmware, diskBus, networkCard }: Partial<GuestHardware>): string =>
-  `${firmware} firmware, ${diskBus} disk, ${networkCard} network card`;
+export const hardwareText = ({ firmware, diskBus, networkCard, osType }: Partial<GuestHardware>): string =>
+  `${firmware} firmware, ${diskBus} disk, ${networkCard} network card${osType === 'windows' ? ', for Windows' : ''}`;

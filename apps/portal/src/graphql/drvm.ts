@@ -78,6 +78,7 @@ export const DrvmQuery = graphql(`
       firmware
       diskBus
       networkCard
+      osType
       protection {
         reason
         detail

@@ -19,8 +19,8 @@ export const GuestsQuery = graphql(`
 `);
 
 export const ConfigureGuestsMutation = graphql(`
-  mutation ConfigureGuests($drvm: ID!, $shutdownSeconds: Int, $firmware: String, $diskBus: String, $networkCard: String, $userData: String) {
-    configureGuests(drvm: $drvm, shutdownSeconds: $shutdownSeconds, firmware: $firmware, diskBus: $diskBus, networkCard: $networkCard, userData: $userData) {
+  mutation ConfigureGuests($drvm: ID!, $shutdownSeconds: Int, $firmware: String, $diskBus: String, $networkCard: String, $osType: String, $userData: String) {
+    configureGuests(drvm: $drvm, shutdownSeconds: $shutdownSeconds, firmware: $firmware, diskBus: $diskBus, networkCard: $networkCard, osType: $osType, userData: $userData) {
       shutdownSeconds
     }
   }

@@ -7,6 +7,7 @@ const CHOICES = {
   firmware: ['BIOS', 'UEFI'],
   diskBus: ['VirtIO', 'SATA'],
   networkCard: ['VirtIO', 'E1000'],
+  osType: ['other', 'Windows'],
 };
 /** An empty or missing value is the default. */
 export type GuestValues = Partial<Record<keyof typeof CHOICES | 'userData', string>>;
@@ -33,7 +34,10 @@ export default function GuestFields({
           label={t(name)}
           data={[
             ...(isNew ? [{ value: '', label: t('ofImage') }] : []),
-            ...labels.map((label) => ({ value: label.toLowerCase(), label })),
+            ...labels.map((label) => ({
+              value: label.toLowerCase(),
+              label: label === 'other' ? t('other') : label,
+            })),
           ]}
           value={values[name as keyof GuestValues] ?? ''}
           onChange={(event) => onChange({ [name]: event.currentTarget.value })}

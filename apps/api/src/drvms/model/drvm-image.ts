@@ -63,8 +63,14 @@ export function requireDefaultHardware({
   firmware,
   diskBus,
   networkCard,
+  osType,
   cdrom,
 }: Partial<GuestHardware>): void {
+  if (osType === 'windows')
+    throw new DrvsError('InvalidInput', 'the default image is not Windows', {
+      field: 'image',
+      hint: 'Choose an image that you have imported.',
+    });
   if (firmware !== 'uefi' && diskBus !== 'sata' && networkCard !== 'e1000' && !cdrom) return;
   throw new DrvsError('InvalidInput', 'the default image boots only with BIOS and virtio', {
     field: 'image',
@@ -78,10 +84,12 @@ function hardwareFor(request: ImageRequest, disk: DiskFacts): GuestHardware {
     firmware = disk.firmware,
     diskBus = disk.diskBus,
     networkCard = disk.networkCard,
+    osType = disk.osType,
     cdrom = disk.cdrom,
   } = request;
   const neededGiB = Math.ceil((disk.virtualBytes * (request.guests ?? 1)) / 2 ** 30);
-  if (cdrom || (request.diskGiB ?? neededGiB) >= neededGiB) return { firmware, diskBus, networkCard, cdrom };
+  if (cdrom || (request.diskGiB ?? neededGiB) >= neededGiB)
+    return { firmware, diskBus, networkCard, osType, cdrom };
   throw new DrvsError('InvalidInput', msg`the image needs ${neededGiB} GiB of disk`, {
     field: 'diskGiB',
     hint: msg`Add --disk ${neededGiB}Gi.`,

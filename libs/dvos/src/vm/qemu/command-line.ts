@@ -210,6 +210,22 @@ function hardwareArguments(stem: string, { hardware, qemu }: Instance): string[]
   return hardware.hasUserData ? [...args, '-smbios', 'type=1,serial=ds=nocloud'] : args;
 }
 
+/** Enlightenments that need no special CPU, and let the guest migrate. */
+const HYPER_V = 'hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-time,hv-vpindex,hv-synic,hv-stimer';
+
+/** Windows reads its hardware clock as local time, and counts that clock's interrupts. A guest that resumes brings its clock along. */
+export function processorArguments(
+  cpu: string,
+  { accelerator, hardware }: Pick<Instance, 'accelerator' | 'hardware'>,
+  localTime: Temporal.PlainDateTime,
+): string[] {
+  if (hardware?.osType !== 'windows') return ['-cpu', `${cpu},enforce`];
+  return [
+    ...['-cpu', accelerator === 'kvm' ? `${cpu},${HYPER_V},enforce` : `${cpu},enforce`],
+    ...['-rtc', `base=${localTime.toString({ smallestUnit: 'second' })},driftfix=slew`],
+  ];
+}
+
 export function guestCommand(
   { number, model }: GuestRecord,
   instance: Instance,
@@ -231,12 +247,8 @@ export function guestCommand(
   return [
     'qemu',
     ...`-S -nodefaults -no-user-config -no-shutdown -display none -sandbox ${SANDBOX}`.split(' '),
-    ...[
-      '-machine',
-      `${model!.machine},graphics=off,dump-guest-core=off,mem-merge=off`,
-      '-cpu',
-      `${model!.cpu},enforce`,
-    ],
+    ...['-machine', `${model!.machine},graphics=off,dump-guest-core=off,mem-merge=off`],
+    ...processorArguments(model!.cpu, instance, Temporal.Now.plainDateTimeISO()),
     ...['-accel', accelerator === 'kvm' ? 'kvm' : `tcg,tb-size=${CODE_CACHE_MIB}`],
     ...sizeArguments(instance),
     ...['agent', 'serial'].flatMap((id) => [

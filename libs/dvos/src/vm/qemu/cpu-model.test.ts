@@ -3,7 +3,8 @@ import { guestCpuMismatch } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
 import { describeWith } from '../../../../../test/support/requirements.js';
 import { requireCompatible } from '../primary/model.js';
-import { addressBitsFor, chooseMachine, cpuWith, parseMachineTypes } from './cpu-model.js';
+import { processorArguments } from './command-line.js';
+import { addressBitsFor, BASE_CPU, chooseMachine, cpuWith, parseMachineTypes } from './cpu-model.js';
 
 const types = (...versions) => versions.map((version) => `pc-i440fx-${version}`);
 const FLAGS =
@@ -65,5 +66,22 @@ describeWith('qemu')('QEMU', () => {
     });
     expect({ status, stderr }).toEqual({ status: 0, stderr });
     expect(cpu).not.toContain('vmx');
+  });
+
+  test("starts a Windows guest's clock in local time, and knows the enlightenments that it gets under KVM", () => {
+    const qemu = (args, input) => spawnSync('qemu-system-x86_64', args, { input, encoding: 'utf8' }).stdout;
+    const argumentsFor = (accelerator, osType) =>
+      processorArguments(
+        BASE_CPU,
+        { accelerator, hardware: { osType } },
+        Temporal.PlainDateTime.from('2027-07-01T14:30:00.5'),
+      );
+    const monitor = '-S -nodefaults -display none -monitor stdio'.split(' ');
+    expect(
+      qemu([...monitor, ...argumentsFor('tcg', 'windows')], 'qom-get /machine rtc-time\nquit\n'),
+    ).toContain('"tm_hour": 14');
+    const known = qemu(['-device', 'qemu64-x86_64-cpu,help']).match(/hv-[\w-]+/g);
+    expect(known).toEqual(expect.arrayContaining(argumentsFor('kvm', 'windows')[1].match(/hv-\w+/g)));
+    expect(argumentsFor('kvm', 'other')).toEqual(['-cpu', `${BASE_CPU},enforce`]);
   });
 });

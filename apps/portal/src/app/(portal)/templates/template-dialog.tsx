@@ -27,7 +27,7 @@ export type Template = TemplatesQuery['templates'][number];
 
 const PROPOSED: TemplateBody = { cpu: 0.5, memoryMiB: 512, diskGiB: 1 };
 const IDLE_ACTIONS = ['stop', 'suspend', 'shrink', 'notify'];
-const HARDWARE_OF_IMAGE = { firmware: '', diskBus: '', networkCard: '' };
+const HARDWARE_OF_IMAGE = { firmware: '', diskBus: '', networkCard: '', osType: '' };
 const withoutNull = (_name: string, value: unknown): unknown => value ?? undefined;
 
 /** Creates a template, or changes one. */

@@ -54,6 +54,7 @@ const PLAIN = [
   'firmware',
   'diskBus',
   'networkCard',
+  'osType',
   'userData',
 ] as const;
 
@@ -75,6 +76,7 @@ export function draftOf({
   firmware = '',
   diskBus = '',
   networkCard = '',
+  osType = '',
   userData = '',
   lease = {},
 }: TemplateBody): Draft {
@@ -86,6 +88,7 @@ export function draftOf({
     firmware,
     diskBus,
     networkCard,
+    osType,
     userData,
     cpu: cpu ?? '',
     memoryMiB: memoryMiB ?? '',

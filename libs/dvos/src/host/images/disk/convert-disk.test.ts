@@ -9,7 +9,7 @@ import * as fc from 'fast-check';
 import { describeAsRoot, describeWith } from '../../../../../../test/support/requirements.js';
 import { program } from '../../programs.js';
 import { convertDisk } from './convert-disk.js';
-import { diskFormatOf, firmwareOf, HEAD_BYTES, isMachineArchive, isTruncated } from './formats.js';
+import { diskFormatOf, firmwareOf, HEAD_BYTES, isMachineArchive, isTruncated, isWindows } from './formats.js';
 import { readOvf } from './ovf.js';
 import { Sandbox } from './sandbox.js';
 
@@ -191,10 +191,26 @@ test('the readers of headers fail only with a refusal', async () => {
     onlyRefuses(() => [
       isMachineArchive(head),
       firmwareOf(head),
+      isWindows(head),
       isTruncated(diskFormatOf(head) ?? 'vmdk', head, MIB),
     ]);
   });
   await fc.assert(property, { seed: 46, numRuns: 500 });
+});
+
+test('Windows is known by its reserved partition, its active NTFS partition or the publisher of its CD', () => {
+  const gpt = Buffer.from(gptDisk().subarray(0, HEAD_BYTES));
+  const [mbr, cd] = [Buffer.alloc(HEAD_BYTES), Buffer.alloc(HEAD_BYTES)];
+  mbr.writeUInt16BE(0x55aa, 510);
+  mbr[450] = 0x07;
+  cd.write('\x01CD001', 32_768);
+  expect([gpt, mbr, cd].map(isWindows)).toEqual([false, false, false]);
+  gpt.write('16e3c9e35c0bb84d817df92df00215ae', 1_024, 'hex');
+  mbr[446] = 0x80;
+  cd.write('MICROSOFT CORPORATION', 32_768 + 318);
+  expect([gpt, mbr, cd].map(isWindows)).toEqual([true, true, true]);
+  mbr.write('GRUB', 380);
+  expect(isWindows(mbr)).toBe(false);
 });
 
 test('an EFI partition of an MBR means UEFI, unless the disk has boot code', () => {

@@ -29,6 +29,7 @@ import {
   isTar,
   isTruncated,
   isVhdFooter,
+  isWindows,
   MAX_DISK_BYTES,
   namesOtherFiles,
   refused,
@@ -177,6 +178,7 @@ async function convert(
   const hardware = hardwareOf({
     firmware: firmwareOf(first.head),
     cdrom: disks.length === 1 && isCd(first.head),
+    ...(isWindows(first.head) && { osType: 'windows' }),
     ...(isForeign && WITHOUT_VIRTIO),
     ...described,
   });

@@ -14,6 +14,9 @@ const EFI_SYSTEM_PARTITION = '28732ac11ff8d211ba4b00a0c93ec93b';
 const EFI_PARTITION_OF_MBR = 'ef';
 const BOOT_CODE_BYTES = 440;
 const BIOS_BOOT_PARTITION = '4861682149646f6e744e656564454649';
+const MICROSOFT_RESERVED_PARTITION = '16e3c9e35c0bb84d817df92df00215ae';
+const NTFS_PARTITION_OF_MBR = 0x07;
+const ISO_PUBLISHER = 318;
 
 /** As qemu-img names them. */
 export type DiskFormat = 'qcow2' | 'vmdk' | 'vhdx' | 'vpc' | 'vdi' | 'raw';
@@ -146,6 +149,14 @@ export function firmwareOf(head: Buffer): GuestHardware['firmware'] {
     : types.includes(EFI_PARTITION_OF_MBR) && !hasBootCode(head);
   return needsUefi && !isCd(head) ? 'uefi' : 'bios';
 }
+
+/** A disk with GRUB is taken for Linux, even if Windows is there too. */
+export const isWindows = (head: Buffer): boolean =>
+  isCd(head)
+    ? hasText(head, ISO_DESCRIPTOR + ISO_PUBLISHER, 'MICROSOFT CORPORATION')
+    : !head.subarray(0, SECTOR).includes('GRUB') &&
+      (partitionTypes(head).includes(MICROSOFT_RESERVED_PARTITION) ||
+        mbrEntries(head).some((entry) => entry[0] && entry[4] === NTFS_PARTITION_OF_MBR));
 
 /** Windows writes boot code on every disk, so a partition must also be active, unless GRUB is there. */
 export const canBoot = (head: Buffer): boolean =>

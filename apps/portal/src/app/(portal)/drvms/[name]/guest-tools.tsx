@@ -63,7 +63,7 @@ function SettingsDialog({ drvm, onClose }: DialogProps): ReactNode {
   const t = useTranslations('guests.settings');
   const [, configure] = useMutation(ConfigureGuestsMutation);
   const [changed, setChanged] = useState<GuestValues>({});
-  const { firmware, diskBus, networkCard } = drvm;
+  const { firmware, diskBus, networkCard, osType } = drvm;
   return (
     <FormDialog
       title={t('title')}
@@ -75,7 +75,13 @@ function SettingsDialog({ drvm, onClose }: DialogProps): ReactNode {
       <GuestFields
         isNew={false}
         hasImage={!!drvm.image}
-        values={{ firmware: firmware!, diskBus: diskBus!, networkCard: networkCard!, ...changed }}
+        values={{
+          firmware: firmware!,
+          diskBus: diskBus!,
+          networkCard: networkCard!,
+          osType: osType ?? 'other',
+          ...changed,
+        }}
         onChange={(change) => setChanged({ ...changed, ...change })}
       />
     </FormDialog>

@@ -13,6 +13,7 @@ export interface WishedDrvm {
   firmware?: string;
   diskBus?: string;
   networkCard?: string;
+  osType?: string;
   userData?: string;
   policy: string;
   dvos?: string;
@@ -42,6 +43,7 @@ export function asCommand(wished: WishedDrvm): string {
     ...(wished.firmware ? [`--firmware ${wished.firmware}`] : []),
     ...(wished.diskBus ? [`--disk-bus ${wished.diskBus}`] : []),
     ...(wished.networkCard ? [`--network-card ${wished.networkCard}`] : []),
+    ...(wished.osType ? [`--os-type ${wished.osType}`] : []),
     ...(wished.userData ? ['--user-data FILE'] : []),
     ...(replicas === 1 ? [] : [`--replicas ${replicas}`]),
     `--policy ${policy}`,
