@@ -4,8 +4,8 @@ import { expect } from '@jest/globals';
 import { eventually } from '../../support/stack.js';
 import { enter } from '../interactive/applications.js';
 import { rest, run, SLOW_MS, stack } from '../interactive/site.js';
-import { outputOf, submit, untilJob } from '../people/lab.js';
-import { expectResults, expectSameJobsRun, expectSessions } from './site.js';
+import { outputOf, submit, untilJob, untilOutput } from '../people/lab.js';
+import { expectResults, expectSameJobsRun, expectSessions, jobs } from './site.js';
 
 /** What differs between local and emulated nodes. */
 export interface Machines {
@@ -23,8 +23,12 @@ const FAULT = 'bad memory';
 const until = (what, condition) => eventually(what, condition, SLOW_MS);
 
 export async function expectUnnoticedMaintenance(machines: Machines) {
-  const browser = await startService();
+  // The waiting elements would keep new jobs from the little memory that is free.
+  const waiting = `${jobs.array}_3,${jobs.array}_4`;
+  await run(`ssh lab@drvs scontrol hold ${waiting}`, 'carla');
   const pinned = await startPinnedJob(machines);
+  const browser = await startService();
+  await run(`ssh lab@drvs scontrol release ${waiting}`, 'carla');
   expect(await stack.json('node', 'drain', 'node1', '--dry-run')).toMatchObject({ isComplete: false });
   const preview = await stack.json('node', 'drain', 'node1', '--dry-run', '--then', 'save');
   expect(preview).toEqual({ ...preview, isComplete: true });
@@ -72,13 +76,8 @@ async function startPinnedJob({ pinnedPython }: Machines) {
     '-w node2 --mem=25 --open-mode=append',
     `exec python3 <<'END'\n${python}\nEND`,
   );
-  await until('the job is pinned', async () => {
-    expect([await outputOf('eva', id), await rest('GET', `drvms/lab/jobs/${id}`)]).toMatchObject([
-      'pinned\n',
-      {},
-    ]);
-    return true;
-  });
+  await untilJob(id, { state: 'RUNNING' });
+  await untilOutput('eva', id, 'pinned');
   return id;
 }
 
