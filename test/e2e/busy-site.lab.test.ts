@@ -82,7 +82,7 @@ describeAsRoot('A full, busy site', () => {
     'squashfs',
     'openmpi',
   )('of three departments on two local nodes', () => {
-    setUpBusySite({ start, prepare, options: { mpi: '-p long', container: '--exclude=node1' } });
+    setUpBusySite({ start, prepare, cpus: 10, options: { mpi: '-p long', container: '--exclude=node1' } });
     afterAll(() => rmSync(host, { recursive: true }));
 
     test('has the partitions and shares of the imported files', async () => {

@@ -64,7 +64,8 @@ export async function expectUnnoticedMaintenance(machines: Machines) {
 async function startService() {
   await run(`ssh lab@drvs 'echo hello >page'`, 'eva');
   const web = { name: 'web', port: 8000, memoryMiB: 40, command: ['python3', '-m', 'http.server'] };
-  const { application } = await rest('POST', 'drvms/lab/services', web, 'eva');
+  const { application, job } = await rest('POST', 'drvms/lab/services', web, 'eva');
+  await untilJob(job, { state: 'RUNNING' });
   return enter(application, 'eva');
 }
 

@@ -56,13 +56,14 @@ async function addColleagues() {
  */
 export function setUpBusySite({
   start,
+  cpus = 8,
   mpi = LOCAL_MPI,
   pollSeconds = 1,
   prepare = addColleagues,
   options,
 } = {}) {
   setUpSite(
-    `drvm create lab --tenant fisica --dvos linux --accounts personal --cpu 8 --memory ${2 * SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
+    `drvm create lab --tenant fisica --dvos linux --accounts personal --cpu ${cpus} --memory ${2 * SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
     start,
   );
   beforeAll(async () => {
