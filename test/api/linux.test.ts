@@ -66,6 +66,7 @@ const FULL_QUEUE = {
       waits: here.filter((each) => !saved.includes(each)).map(({ pid }) => ({ pid, reason: 'no room' })),
     };
   },
+  'job.resumeInPlace': () => [],
   'job.save'({ job }) {
     const saved = tasks.find((each) => each.job === job);
     if (saved.refusal) throw new DrvsError('StateConflict', saved.refusal);

@@ -381,7 +381,12 @@ export const JobMethods = {
     params: z.object({ job: z.int(), reason: z.string().max(500), reasonText: LocalizableView.optional() }),
     result: z.object({ bytes: z.number() }),
   },
-  /** The jobs that `job.save` saved and that do not run again yet. */
+  /** After a drain that has failed: continues saved jobs where they were, also on a cordoned node. The result has those whose room was free. */
+  'job.resumeInPlace': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({ jobs: z.array(z.int()) }),
+    result: z.array(z.int()),
+  },
   /** What the withdrawal of an admitted department would stop. `otherTasks` are those outside the queue. */
   'job.countOfDepartment': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
@@ -389,6 +394,7 @@ export const JobMethods = {
     params: z.object({ departmentId: z.string() }),
     result: z.object({ running: z.int(), waiting: z.int(), otherTasks: z.int() }),
   },
+  /** The jobs that `job.save` saved and that do not run again yet. */
   'job.saved': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
     tags: ['routine'],

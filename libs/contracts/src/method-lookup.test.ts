@@ -38,7 +38,7 @@ test('each method has the expected rights', () => {
       job.borrow job.offer job.dailyUsage job.export job.import job.projectCharges job.report
       job.countOfDepartment job.previewRequeue job.show job.usage
       job.answerHistory job.areKept job.listUncopied
-      job.endTasksOn job.list job.listUnfit job.listUnsavable job.planDrain job.requeueOn job.reserve job.save job.saved
+      job.endTasksOn job.list job.listUnfit job.listUnsavable job.planDrain job.requeueOn job.reserve job.resumeInPlace job.save job.saved
       port.write service.shutDown stream.close stream.read stream.write
       process.importOutput process.list process.listEnded process.migrate process.wait`),
   });

@@ -32,6 +32,7 @@ export {
 } from './jobs/job-state.js';
 export { exclusionsOf, featuresOf, isInPartition } from './jobs/node-rule.js';
 export {
+  hasRoomFor,
   type JobPart,
   type NodeAmounts,
   type NodeOffer,

@@ -224,6 +224,7 @@ export class Site {
       case 'job.save':
         this.jobs.find(({ job }) => job === params.job).node = null;
         return { bytes: MIB };
+      case 'job.resumeInPlace':
       case 'job.saved':
         return [];
       case 'job.offer':

@@ -4,7 +4,7 @@ import { expect } from '@jest/globals';
 import { eventually } from '../../support/stack.js';
 import { enter } from '../interactive/applications.js';
 import { rest, run, SLOW_MS, stack } from '../interactive/site.js';
-import { outputOf, submit, untilJob, untilOutput } from '../people/lab.js';
+import { outputOf, submit } from '../people/lab.js';
 import { expectResults, expectSameJobsRun, expectSessions, jobs } from './site.js';
 
 /** What differs between local and emulated nodes. */
@@ -21,6 +21,11 @@ export interface Machines {
 const RELEASE = '/home/shared/release';
 const FAULT = 'bad memory';
 const until = (what, condition) => eventually(what, condition, SLOW_MS);
+const untilJob = (id, fields) =>
+  until(`job ${id}`, async () => {
+    expect(await rest('GET', `drvms/lab/jobs/${id}`)).toMatchObject(fields);
+    return true;
+  });
 
 export async function expectUnnoticedMaintenance(machines: Machines) {
   // The waiting elements would keep new jobs from the little memory that is free.
@@ -78,7 +83,7 @@ async function startPinnedJob({ pinnedPython }: Machines) {
     `exec python3 <<'END'\n${python}\nEND`,
   );
   await untilJob(id, { state: 'RUNNING' });
-  await untilOutput('eva', id, 'pinned');
+  await until('the job is pinned', async () => (await outputOf('eva', id)) === 'pinned\n');
   return id;
 }
 
@@ -103,7 +108,7 @@ async function maintain(machines: Machines, pinned) {
     return items.some(({ kind }) => kind === 'maintenance.blocked');
   });
   await untilJob(pinned, { state: 'RUNNING', nodes: ['node2'] });
-  await expectSameJobsRun();
+  await untilJob(jobs.container, { state: 'RUNNING' });
   await run(`ssh lab@drvs touch ${RELEASE}`, 'eva');
   await machines.untilDown('node2');
   await expectServedWithout('node2');

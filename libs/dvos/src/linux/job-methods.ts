@@ -145,6 +145,7 @@ export function jobMethods(
       const text = reviveMessage(reason, reasonText);
       return { bytes: job ? await deps.saves.save(job, { cause: 'drain', text }) : 0 };
     },
+    'job.resumeInPlace': ({ jobs: ids }) => ids.filter((id) => deps.scheduling.resumeInPlace(id)),
     'job.countOfDepartment'({ departmentId }) {
       const isOfIt = (user: string | undefined): boolean => people.departmentOf(user) === departmentId;
       const own = table.active().filter((job) => isOfIt(table.submissionOf(job).user));

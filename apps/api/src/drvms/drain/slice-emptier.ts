@@ -20,6 +20,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { TRANSIENT_ERRORS } from '../../platform/background-jobs/transient-errors.js';
+import { fallback } from '../../platform/errors/fallback.js';
 import { primarySliceOf } from '../model/primary-slice.js';
 import { isHeard } from '../pool/pool-failover.js';
 import { isEvicted, type SpecifiedDrvm } from '../specs/container-spec.js';
@@ -109,7 +110,8 @@ export class SliceEmptier {
       const rows = await this.access.processes(drvmId, options);
       const left = rows.filter((row) => row.node === node && (pids?.includes(row.pid) ?? true));
       if (left.length === 0) return result;
-      if (round > MAX_ROUNDS || blocked === MAX_BLOCKED_ROUNDS) return stay(left);
+      if (round > MAX_ROUNDS || blocked === MAX_BLOCKED_ROUNDS)
+        return this.#undoSaves(slice, stay(left), options);
       await slice.beforeRound?.(left, round);
       if (pauseMs > 0) await delay(pauseMs, undefined, { signal: options.signal });
 
@@ -123,6 +125,18 @@ export class SliceEmptier {
       blocked = isIdle && done.refusals.length > 0 ? blocked + 1 : 0;
       pauseMs = blocked > 0 ? BLOCKED_PAUSE_MS : isIdle ? ROUND_PAUSE_MS : 0;
     }
+  }
+
+  /** Some obstacles show only in a move. The node may then wait for days, and its jobs must not. A queue of 0.5.0 lacks the method. */
+  async #undoSaves({ drvmId }: Emptying, emptied: Emptied, options: MoveOptions): Promise<Emptied> {
+    const { savedJobs: jobs } = emptied;
+    if (jobs.length === 0) return emptied;
+    const { nodeId } = primarySliceOf(await this.access.drvm(drvmId));
+    const resumed: number[] = await this.access
+      .call(nodeId, drvmId, 'job.resumeInPlace', { jobs }, options)
+      .catch(fallback([], 'NotFound'));
+    for (const job of resumed) options.log?.(msg`job ${job} continues, since the slice cannot be emptied`);
+    return { ...emptied, savedJobs: jobs.filter((job) => !resumed.includes(job)) };
   }
 
   /** Asks the DRVM's queue how it would empty the slice into the free room of the slices in service. This changes nothing. */

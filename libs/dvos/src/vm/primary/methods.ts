@@ -59,6 +59,7 @@ const NO_JOBS: Omit<
   'job.saved': () => [],
   'job.countOfDepartment': () => ({ running: 0, waiting: 0, otherTasks: 0 }),
   'job.save': unknownJob,
+  'job.resumeInPlace': () => [],
   'job.listUnfit': () => [],
   'job.listUnsavable': () => [],
   'job.requeueOn': () => [],

@@ -484,6 +484,25 @@ test.each([['n3'], [undefined]])(
   },
 );
 
+test('a saved job continues on its closed nodes after a failed drain, unless it is held', async () => {
+  const resume = () => call('job.resumeInPlace', { jobs: [1, 99] });
+  await saveAndWait();
+  await control('hold');
+  expect(resume()).toEqual([]);
+  await control('release');
+  await reaches('PENDING');
+  expect([resume(), resume()]).toEqual([[1], []]);
+  await expectRunsOn();
+});
+
+test('a saved job stays saved after a failed drain if another has its room', async () => {
+  await saveAndWait();
+  close(['n1', 'n3']);
+  jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 3_600_000);
+  await reaches('RUNNING', await submit());
+  expect(call('job.resumeInPlace', { jobs: [1] })).toEqual([]);
+});
+
 test('a claim lets jobs start on the other nodes', async () => {
   close(['n1'], [{ from: 'n1', to: 'not-yet-a-peer' }]);
   await reaches('RUNNING', await submit());

@@ -5,6 +5,8 @@ import { type JobCounts, type Localizable } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import {
   countWaiting,
+  hasRoomFor,
+  occupy,
   placeJob,
   type QueueState,
   QuotaLedger,
@@ -26,6 +28,7 @@ import { reservationsOf } from '../reservations/reserved-rooms.js';
 import { checkStart, type StartDeps, startJob } from '../running/job-start.js';
 import { heldPartsOf } from '../running/job-tasks.js';
 import type { Runs } from '../running/runs.js';
+import { jobSlices } from './capacity.js';
 import { Forecast, type ForecastInput } from './forecast.js';
 import { NodeRules } from './node-rules.js';
 import type { Obstacle } from './obstacle.js';
@@ -206,6 +209,26 @@ export class Scheduling {
     }
     if (moves.length > 0) void deps.track(this.#move(moves, movesFor!));
     this.advanceReservations.clearRooms();
+  }
+
+  /** Only this starts a job on a cordoned node. A preemptible job may have run on a loan that has ended. @returns whether it resumes */
+  resumeInPlace(id: number): boolean {
+    const { table, deps } = this;
+    const job = table.find(id);
+    if (!job || !isSaved(job) || job.isHeld || deps.jobs.isBusy(job)) return false;
+    if (table.submissionOf(job).isPreemptible) return false;
+    const parts = heldPartsOf(deps, job);
+    const rooms = jobSlices(deps).map(({ offered }) => ({ ...offered, parts: 0 }));
+    for (const taken of [...this.running().map((each) => each.parts), deps.jobs.reservedRooms])
+      occupy(rooms, taken);
+    if (
+      !parts.every((part) =>
+        rooms.some((room) => room.node === part.node && hasRoomFor(room, { ...part, scratchMiB: 0 })),
+      )
+    )
+      return false;
+    resumeJob(deps, job, parts, this.#failures);
+    return true;
   }
 
   /** With what they take of the DRVM's own room. */
