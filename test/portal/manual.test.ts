@@ -46,6 +46,22 @@ describe('The Help link', () => {
   );
 });
 
+describe('The search of the manual', () => {
+  it.each([
+    ['job history', 'en', '/manual/using/job-history'],
+    ['templats', 'en', '/manual/using/leases#templates'],
+    ['CONTRASENA', 'es', '/manual/es/estudiante'],
+  ])('finds %j in %s at %s, and only sections that exist', async (query, locale, path) => {
+    const paths = (await manual.search(query, locale)).map((hit) => hit.path);
+    expect(paths.slice(0, 3)).toContainEqual(expect.stringContaining(path));
+    for (const each of paths) expect(await isServed(each)).toBe(true);
+  });
+
+  it.each(['', '(*', 'zzzzqqqq', 'q'.repeat(100_000)])('finds nothing for nonsense (%#)', async (query) => {
+    expect(await manual.search(query, 'en')).toEqual([]);
+  });
+});
+
 describe('The first pages', () => {
   const textsOf = (messages) =>
     Object.values(messages).flatMap((each) => (typeof each === 'string' ? each : textsOf(each)));

@@ -66,3 +66,20 @@ export const aSite = (more = {}) => ({
   usesJobs: false,
   ...more,
 });
+
+export const aCourse = (changes: object = {}) => ({
+  id: 'redes-id',
+  name: 'redes',
+  tenant: 'quimica',
+  template: 'lab',
+  dvos: 'mol',
+  state: 'active',
+  perTeam: false,
+  keepSeconds: 86_400,
+  people: 1,
+  accepted: 1,
+  drvms: 1,
+  running: 0,
+  generation: 1,
+  ...changes,
+});

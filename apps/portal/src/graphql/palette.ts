@@ -1,22 +1,61 @@
 import { graphql } from './document';
 
-/** What the command palette finds by name. */
-export const PaletteQuery = graphql(`
-  query Palette {
-    nodes(first: 500) {
-      nodes {
-        id
-        name
-        state
+export const PaletteDrvmsQuery = graphql(`
+  query PaletteDrvms($after: String) {
+    drvms(first: 500, after: $after) {
+      pageInfo {
+        hasNextPage
+        endCursor
       }
-    }
-    drvms(first: 500) {
       nodes {
         id
         name
         tenant
         state
       }
+    }
+  }
+`);
+
+export const PaletteNodesQuery = graphql(`
+  query PaletteNodes($after: String) {
+    nodes(first: 500, after: $after) {
+      pageInfo {
+        hasNextPage
+        endCursor
+      }
+      nodes {
+        id
+        name
+        state
+      }
+    }
+  }
+`);
+
+export const PalettePeopleQuery = graphql(`
+  query PalettePeople($after: String) {
+    users(first: 500, after: $after) {
+      pageInfo {
+        hasNextPage
+        endCursor
+      }
+      nodes {
+        id
+        name
+        displayName
+        email
+      }
+    }
+  }
+`);
+
+export const PaletteStudentsQuery = graphql(`
+  query PaletteStudents($course: ID!) {
+    courseMembers(course: $course) {
+      user
+      displayName
+      email
     }
   }
 `);

@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { extname, join, posix, relative } from 'node:path';
 import { type ManualPage, renderPage } from './render';
+import { type ManualHit, ManualIndex } from './search';
 
 const IMAGE_TYPES: Readonly<Record<string, string>> = { '.webp': 'image/webp', '.png': 'image/png' };
 
@@ -10,6 +11,7 @@ export class Manual {
   readonly #files: ReadonlySet<string>;
   /** By file, so at most one entry for each. */
   readonly #rendered = new Map<string, ManualPage>();
+  #index: Promise<ManualIndex> | undefined;
 
   /** @param basePath the path below which the portal is served */
   constructor(
@@ -35,6 +37,18 @@ export class Manual {
   async image(path: string): Promise<{ type: string; bytes: Buffer<ArrayBuffer> } | undefined> {
     const type = IMAGE_TYPES[extname(path)];
     return type && this.#files.has(path) ? { type, bytes: await this.#read(path) } : undefined;
+  }
+
+  /** The first search builds the index. */
+  async search(query: string, locale: string): Promise<ManualHit[]> {
+    this.#index ??= this.#buildIndex();
+    return (await this.#index).search(query, locale);
+  }
+
+  async #buildIndex(): Promise<ManualIndex> {
+    const index = new ManualIndex();
+    for (const file of this.#files) if (file.endsWith('.md')) index.add(file, await this.#render(file));
+    return index;
   }
 
   async #render(file: string): Promise<ManualPage> {

@@ -8,9 +8,12 @@ export interface ManualPage {
   /** The text of the first heading. */
   title: string;
   html: string;
+  /** Each heading with the plain text up to the next. */
+  sections: { anchor: string; heading: string; text: string }[];
 }
 
 const EXTERNAL = /^(https?|mailto):/;
+const MARKUP = /<[^>]*>|&#?\w+;/g;
 const COMMENT = /<!--.*?-->/gs;
 /** The HTML that pages may use: an anchor, and an image with a width. Any other tag is shown as text. */
 const ALLOWED_TAG = /(<a id="[\w-]+">|<\/a>|<img(?: (?:src|width|alt)="[^"<>]*")+>)/;
@@ -32,14 +35,15 @@ export function renderPage(markdown: string, file: string, basePath: string): Ma
   const slugger = new GithubSlugger();
   const resolve = (href: string): string => posix.join('docs', posix.dirname(file), href);
   const imageUrl = (src: string): string => `${basePath}/manual/image${resolve(src).slice('docs'.length)}`;
-  let title: string | undefined;
+  const headings: { anchor: string; heading: string }[] = [];
 
   const marked = new Marked({
     renderer: {
       heading({ tokens, depth }) {
-        const text = plainText(tokens);
-        title ??= text;
-        return `<h${depth} id="${escaped(slugger.slug(text))}">${this.parser.parseInline(tokens)}</h${depth}>\n`;
+        const heading = plainText(tokens);
+        const anchor = slugger.slug(heading);
+        headings.push({ anchor, heading });
+        return `<h${depth} id="${escaped(anchor)}">${this.parser.parseInline(tokens)}</h${depth}>\n`;
       },
       link({ href, tokens }) {
         const label = this.parser.parseInline(tokens);
@@ -69,5 +73,7 @@ export function renderPage(markdown: string, file: string, basePath: string): Ma
     },
   });
   const html = marked.parse(markdown, { async: false });
-  return { title: title ?? file, html };
+  const bodies = html.split(/<h\d id=.*?<\/h\d>/s).slice(1);
+  const sections = headings.map((each, nth) => ({ ...each, text: bodies[nth]!.replace(MARKUP, ' ') }));
+  return { title: headings[0]?.heading ?? file, html, sections };
 }

@@ -1,15 +1,12 @@
 'use client';
-import { ActionIcon } from '@mantine/core';
 import { useDisclosure } from '@mantine/hooks';
-import { IconSearch } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useRouter } from 'next/navigation';
-import { useTranslations } from 'next-intl';
-import { useEffect, useRef, useState } from 'react';
+import { useEffect, useRef } from 'react';
 import { leave } from '@/parts/leave';
 import { usePlaces } from './places';
+import { SearchButton } from './search/search-button';
 
-const LazyPalette = dynamic(() => import('./lazy-palette'), { ssr: false });
 const KeySheet = dynamic(() => import('./key-sheet'), { ssr: false });
 /** After `g`, the letter of a place must come within this. */
 const SEQUENCE_MS = 1_500;
@@ -24,20 +21,13 @@ function isWriting(target: EventTarget | null): boolean {
 
 /** The search button of the header, with all that is reached by keys alone: palette, `g` and a letter, `?`. */
 export function Shortcuts() {
-  const t = useTranslations('palette');
   const router = useRouter();
   const places = usePlaces();
-  const [wanted, setWanted] = useState(0);
   const [isSheetOpen, sheet] = useDisclosure();
   const goneSince = useRef(0);
 
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
-      if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === 'k') {
-        event.preventDefault();
-        setWanted((times) => times + 1);
-        return;
-      }
       if (event.ctrlKey || event.metaKey || event.altKey || isWriting(event.target)) return;
       if (event.key === '?') return sheet.open();
       if (event.key === 'g') {
@@ -54,18 +44,7 @@ export function Shortcuts() {
 
   return (
     <>
-      <ActionIcon
-        variant="subtle"
-        color="gray"
-        size="lg"
-        title={`${t('open')} (Ctrl K)`}
-        aria-label={t('open')}
-        aria-keyshortcuts="Control+K"
-        onClick={() => setWanted((times) => times + 1)}
-      >
-        <IconSearch size={20} stroke={1.6} aria-hidden />
-      </ActionIcon>
-      {wanted > 0 && <LazyPalette wanted={wanted} />}
+      <SearchButton />
       {isSheetOpen && <KeySheet onClose={sheet.close} />}
     </>
   );

@@ -5,6 +5,7 @@ import type { ReactNode } from 'react';
 import Link from '@/parts/link';
 import { Logo } from '@/shell/logo';
 import { Preferences } from '@/shell/preferences';
+import { SearchButton } from '@/shell/search/search-button';
 
 export function ManualHeader(): ReactNode {
   const t = useTranslations('manual');
@@ -14,6 +15,7 @@ export function ManualHeader(): ReactNode {
         <Logo />
       </Link>
       <Group gap={4} wrap="nowrap">
+        <SearchButton />
         <Button component={Link} href="/manual" variant="default" size="xs">
           {t('contents')}
         </Button>
