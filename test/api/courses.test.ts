@@ -329,7 +329,7 @@ test('invitations are reissued for expired links, and never for a person who has
   await site.database.pool.query("UPDATE mail_outbox SET error = 'No such user' WHERE origin = 'invitation'");
   const errors = async () => (await members('inv')).map(({ invitationError }) => invitationError);
   expect(await errors()).toEqual(['No such user', null, null]);
-  await invite({ users: ['i1'], mail: true });
+  await invite({ mail: true });
   expect(await errors()).toEqual([null, null, null]);
 });
 
@@ -396,6 +396,37 @@ describe('a hand-out', () => {
     await sync('tp', people('h3'), { absent: 'keep' });
     await delivered('tp', (await teacher.get('/courses/tp/hand-outs')).expect(200).items[0].id);
     expect(await textsOf('tp-h3')).toEqual(await textsOf('tp-h2'));
+  });
+
+  test('that is withdrawn reaches nobody else, and a corrected one still replaces its files', async () => {
+    await create('oops', people('o1', 'o2'));
+    const full = await idOf('oops-o2');
+    agent.containerCall = (drvmId, method, ...rest) => {
+      if (method === 'file.write' && drvmId === full) throw new DrvsError('InsufficientResources', 'no');
+      return files.call(drvmId, method, ...rest);
+    };
+    const { id } = await handOut('oops', { a: 'wrong', solution: '42' });
+    agent.containerCall = files.call;
+    const withdrawn = (await teacher.post(`/courses/oops/hand-outs/${id}/withdraw`)).expect(200);
+    expect(withdrawn).toMatchObject({ withdrawnAt: expect.any(String), delivered: 1, failed: 0 });
+    await sync('oops', people('o1', 'o2', 'o3'));
+    await handOut('oops', { a: 'right' });
+    expect(await Promise.all(['oops-o1', 'oops-o2', 'oops-o3'].map(textsOf))).toEqual([
+      { a: 'right', solution: '42' },
+      { a: 'right' },
+      { a: 'right' },
+    ]);
+  });
+
+  test('is refused outside the homes of a linux course', async () => {
+    await db().course.updateMany({ where: { name: 'oops' }, data: { request: { ...SMALL, dvos: 'linux' } } });
+    const query = `mutation { handOutToCourse(course: "oops", input: { path: "/tmp", files: [{ path: "a", content: "" }] }) { id } }`;
+    const response = await fetch(`${site.api.url}/graphql`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${teacher.token}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ query }),
+    });
+    expect((await response.json()).errors).toMatchObject([{ message: 'the folder must be below /home' }]);
   });
 
   test('keeps a file that is saved during the upload', async () => {
@@ -545,6 +576,79 @@ describe('feedback', () => {
   });
 });
 
+describe('an assignment', () => {
+  const submissions = async () =>
+    (await teacher.get('/courses/late/assignments/tp/submissions')).expect(200).items;
+  const copied = () =>
+    until('the copies are taken', async () => (await submissions()).every(({ isPending }) => !isPending));
+
+  test('keeps the name of a removed student, who gets their DRVM back on their return', async () => {
+    await create('late', people('lk1', 'lk2'));
+    const dueAt = new Date(Date.now() + 3_600_000);
+    (await teacher.post('/courses/late/assignments', { name: 'tp', path: '/home/tp', dueAt })).expect(201);
+    await handOut('late', { a: '1' });
+    (await teacher.delete('/courses/late/members/lk2')).expect(204);
+    await db().assignment.updateMany({ where: { dueAt }, data: { dueAt: new Date() } });
+    await copied();
+    expect((await submissions()).map(({ users }) => users)).toEqual([['lk1'], ['lk2']]);
+    (await teacher.send('PUT', '/courses/late/assignments/tp/feedback/lk2', { comment: '4' })).expect(200);
+    await sync('late', people('lk1', 'lk2'));
+    expect((await (await clientOf('lk2')).get('/drvms/late-lk2/shares')).expect(200)).toMatchObject({
+      owner: 'lk2',
+      course: 'late',
+    });
+  }, 60_000);
+
+  test('is missing for a late joiner, whether the hand-out has arrived or not', async () => {
+    await sync('late', people('lk1', 'lk2', 'lk3'));
+    await copied();
+    const expected = {
+      outcome: 'missing',
+      files: 0,
+      detail: 'the DRVM was created after the deadline, and /home/tp has no work',
+      detailText: expect.any(Object),
+    };
+    expect((await submissions())[2].copy).toMatchObject(expected);
+    await handOut('late', { b: '2' });
+    const { id: seatId } = await db().courseSeat.findFirstOrThrow({ where: { drvmName: 'late-lk3' } });
+    await db().submission.deleteMany({ where: { seatId } });
+    await copied();
+    expect((await submissions()).map(({ copy }) => copy)).toMatchObject([
+      { files: 1 },
+      { files: 1 },
+      expected,
+    ]);
+  }, 90_000);
+
+  test("is not announced for a time after the DRVM's deletion", async () => {
+    for (const days of [1, 9]) {
+      const assignment = {
+        name: `in-${days}`,
+        path: '/home',
+        dueAt: new Date(Date.now() + days * DAY_S * 1000),
+      };
+      (await teacher.post('/courses/late/assignments', assignment)).expect(201);
+    }
+    (await teacher.post('/courses/late/end', { keepSeconds: 2 * DAY_S })).expect(200);
+    expect((await (await clientOf('lk1')).get('/home')).expect(200).drvms).toMatchObject([
+      { assignments: [{ name: 'in-1' }] },
+    ]);
+  });
+});
+
+test('staff are added by their address, unless several users have it', async () => {
+  await create('staffed', people('st1'));
+  const addUser = async (name) =>
+    (
+      await teacher.post('/users', { name, role: 'member', email: 'lab@uni.example', withoutPassword: true })
+    ).expect(201);
+  const appoint = () => teacher.send('PUT', '/courses/staffed/staff/Lab@uni.example', { role: 'assistant' });
+  await addUser('labaide');
+  expect((await appoint()).expect(200).items).toMatchObject([{ user: 'labaide' }]);
+  await addUser('labaide2');
+  expect((await appoint()).expect(400).detail).toBe('several users have the address lab@uni.example');
+});
+
 describe("a team's assignment", () => {
   const TP = '/courses/crews/assignments/tp';
   const inHours = (hours) => new Date(Date.now() + hours * 3_600_000);
@@ -647,6 +751,31 @@ describe('a course quota', () => {
     (await owner.post('/courses/hers/end')).expect(200);
   });
 
+  test('lets its teacher start and stop its DRVMs, and invite a student of two of her courses', async () => {
+    const owner = await clientOf('owner');
+    (await owner.post('/courses/hers/extend', { bySeconds: DAY_S })).expect(200);
+    for (const verb of ['start', 'stop']) {
+      (await owner.post(`/drvms/hers-w7/${verb}`)).expect(202);
+      await settled();
+    }
+    (await owner.delete('/drvms/hers-w7')).expect(403);
+    (await owner.send('PUT', '/drvms/hers-w7/shares/pupil', { access: 'use' })).expect(403);
+
+    (await teacher.send('PUT', '/course-quotas/owner', { drvms: 3 })).expect(200);
+    (await owner.post('/courses', { name: 'hers2', template: 'small', file: people('w7') })).expect(200);
+    await settled();
+    const again = (await owner.post('/courses/hers2/invitations', { users: ['w7'] })).expect(200);
+    expect(again).toMatchObject({ items: [{ user: 'w7' }], withheld: [] });
+
+    // A course that passes to the administrators is no longer hers, even if she still teaches it.
+    (await teacher.delete('/courses/hers2/members/owner')).expect(204);
+    (await teacher.send('PUT', '/courses/hers2/staff/owner', { role: 'teacher' })).expect(200);
+    (await owner.post('/drvms/hers2-w7/start')).expect(403);
+    expect((await owner.post('/courses/hers/invitations', { users: ['w7'] })).expect(200).withheld).toEqual([
+      'w7',
+    ]);
+  });
+
   test('does not let its teacher lock herself out, and is freed when an administrator removes her', async () => {
     const owner = await clientOf('owner');
     (await owner.delete('/courses/hers/members/owner')).expect(409);
@@ -743,7 +872,7 @@ test('every route and field of a course refuses members and other departments, a
   const calls = [...restCalls(bodies), ...graphqlCalls()].filter(({ required }) =>
     required.includes('course'),
   );
-  expect(calls).toHaveLength(47);
+  expect(calls).toHaveLength(49);
   const [member, auditor] = [await clientOf('m1'), await site.api.clientFor('auditor', 'physics')];
   const outsider = await site.api.clientFor('tenant-admin', 'geology');
   for (const { name, isRead, send } of calls) {
@@ -760,7 +889,7 @@ test('every route and field of a course refuses members and other departments, a
   const staff = await Promise.all(['aide', 'prof', 'peer'].map(clientOf));
   for (const { name, isRead, send } of calls) {
     const isTeaching =
-      /handOut|retry|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse/i.test(
+      /handOut|retry|withdraw|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse/i.test(
         name,
       );
     const refused = [];

@@ -185,6 +185,10 @@ test('a DRVM gets the digest of its image, which then cannot be deleted', async 
   );
   expect(await refusal(create(physics, { image: `base@${digestOf('other')}` }))).toMatch(/^NotFound/);
   expect(await refusal(create(physics, { image: 'base', dvos: 'mol' }))).toMatch(/^InvalidInput/);
+  const template = (dvos) => physics.post('/templates', { name: 'kit', body: { dvos, image: 'base' } });
+  expect((await template('vm')).expect(400).detail).toBe('the image base is for linux DRVMs');
+  (await template('linux')).expect(201);
+  (await physics.patch('/templates/kit', { body: { dvos: 'vm' } })).expect(400);
   await succeeds(create(physics, { image: `renamed@${digest}` }));
   await succeeds(create(physics, { name: 'plain', image: 'host' }));
   expect(requestsOf('drvm.start').map(({ linux }) => linux.image)).toEqual([digest, null]);

@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { HelpLink } from '../../apps/portal/src/shell/help-link.js';
-import { screen, show } from './support/show.js';
+import { aSite } from './support/fixtures.js';
+import { screen, show, waitFor } from './support/show.js';
 
 it.each([
   ['member', 'es', 'Ayuda de esta pantalla', '/manual/es/estudiante', 'es'],
@@ -14,3 +15,8 @@ it.each([
     expect([link.getAttribute('href'), link.getAttribute('hreflang')]).toEqual([href, language]);
   },
 );
+
+it("the start page's Help link leads a teacher to the teacher's page", async () => {
+  await show(<HelpLink />, { role: 'member', api: { site: aSite({ teaches: true }) } });
+  await waitFor(() => expect(screen.getByRole('link').getAttribute('href')).toBe('/manual/start/teacher'));
+});

@@ -1,13 +1,5 @@
-import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import {
-  AssignmentView,
-  CollectionView,
-  capabilitiesOf,
-  DrvsError,
-  msg,
-  SubmissionView,
-} from '@drvs/contracts';
+import { AssignmentView, CollectionView, DrvsError, msg, SubmissionView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { type ZipEntry, zipStream } from '../drvms/files/zip.js';
 import type { Assignment } from '../gen/client.js';
@@ -18,7 +10,7 @@ import { byReference } from '../platform/http/reference.js';
 import { assignmentRepository } from './assignment.repository.js';
 import type { CourseRow } from './course.repository.js';
 import { AssignmentExtension, NewAssignment } from './course-requests.js';
-import { drvmRequestOf } from './course-terms.js';
+import { requireReachable } from './course-terms.js';
 import { CoursesService } from './courses.service.js';
 import type { SubmittedEntry } from './deadline-loop.js';
 import { feedbackViewOf, storedFeedback } from './feedback.js';
@@ -46,9 +38,7 @@ export class AssignmentsService {
     { name, path, dueAt }: NewAssignment,
   ): Promise<AssignmentView> {
     const course = await this.courses.find(actor, reference, 'teach');
-    const { filesRoot } = capabilitiesOf(drvmRequestOf(course).dvos);
-    if (posix.relative(filesRoot, path).startsWith('..'))
-      throw new DrvsError('InvalidInput', msg`the folder must be below ${filesRoot}`, { field: 'path' });
+    requireReachable(course, path);
     return this.#change(actor, course, 'create', { name, path, dueAt }, async (tx) => {
       const others = await tx.assignment.findMany({ where: { courseId: course.id } });
       if (others.some((other) => other.name === name))

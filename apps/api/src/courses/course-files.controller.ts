@@ -79,6 +79,22 @@ export class CourseFilesController {
     return this.service.retry(actor, course, handOut);
   }
 
+  @Post('hand-outs/:handOut/withdraw')
+  @Endpoint({
+    summary: 'Withdraw a hand-out',
+    description: 'It is not delivered any more, also to later joiners. Files that were delivered stay.',
+    response: HandOutView,
+    problems: ['OperationUnderWay'],
+    idempotent: true,
+  })
+  withdraw(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Param('handOut') handOut: string,
+  ): Promise<HandOutView> {
+    return this.service.withdraw(actor, course, handOut);
+  }
+
   @Get('archive')
   @Endpoint({
     summary: 'Collect a folder from every DRVM of a course',

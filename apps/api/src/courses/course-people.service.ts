@@ -33,8 +33,15 @@ export class CoursePeopleService {
     }));
   }
 
-  async appoint(actor: Actor, reference: string, user: string, role: StaffRole): Promise<CourseStaffView[]> {
+  /** @param person a user's name, id or e-mail address */
+  async appoint(
+    actor: Actor,
+    reference: string,
+    person: string,
+    role: StaffRole,
+  ): Promise<CourseStaffView[]> {
     const course = await this.courses.find(actor, reference, 'write');
+    const user = await userNameOf(this.database.unrestricted, course.tenantId, person);
     await this.#change(actor, course, user, 'course.staff', { role }, async (tx, userId) => {
       if ((await tx.courseMember.count({ where: { courseId: course.id, userId } })) > 0)
         throw isStudent(user);
@@ -78,6 +85,18 @@ export class CoursePeopleService {
       }),
     );
   }
+}
+
+/** A user name wins over another user's address. @throws DrvsError InvalidInput for an address that several have */
+async function userNameOf(tx: Transaction, tenantId: string, person: string): Promise<string> {
+  const text = person.trim().toLowerCase();
+  const users = await tx.user.findMany({ where: { tenantId, OR: [{ name: text }, { email: text }] } });
+  if (users.length === 1) return users[0]!.name;
+  if (users.length === 0 || users.some(({ name }) => name === text)) return text;
+  throw new DrvsError('InvalidInput', msg`several users have the address ${text}`, {
+    field: 'user',
+    hint: 'Give the user name instead.',
+  });
 }
 
 /** A course whose creator stops teaching it passes to the administrators, and no longer uses that quota. @throws DrvsError */

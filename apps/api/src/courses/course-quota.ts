@@ -87,22 +87,24 @@ export function asTeachersEntry(entry: RosterMatch): RosterMatch {
   return { ...entry, fault: { error, column: null } };
 }
 
-/** An invitation sets a password, so a teacher gets none for an account that is more than a student of this course. */
+/** An invitation sets a password, so a teacher gets none for an account that reaches anything outside their own courses. */
 export async function invitableByTeacher(tx: Transaction, courseId: string): Promise<Set<string>> {
-  const others = { none: { courseId: { not: courseId } } };
-  const elsewhere = { OR: [{ seat: null }, { seat: { courseId: { not: courseId } } }] };
-  const { groupId, tenantId } = await tx.course.findUniqueOrThrow({ where: { id: courseId } });
+  const { ownerId, tenantId } = await tx.course.findUniqueOrThrow({ where: { id: courseId } });
+  const own = await tx.course.findMany({ where: ownerId ? { tenantId, ownerId } : { id: courseId } });
+  const ownIds = own.map(({ id }) => id);
+  const others = { none: { courseId: { notIn: ownIds } } };
+  const elsewhere = { OR: [{ seat: null }, { seat: { courseId: { notIn: ownIds } } }] };
   const teachers = await tx.courseQuota.findMany({ where: { tenantId } });
   const users = await tx.user.findMany({
     where: {
-      createdByCourseId: courseId,
+      createdByCourseId: { in: ownIds },
       role: 'member',
       restricted: true,
       courses: others,
       staffOf: others,
       drvms: { none: elsewhere },
       shares: { none: { drvm: elsewhere } },
-      groups: { none: groupId === null ? {} : { groupId: { not: groupId } } },
+      groups: { none: { groupId: { notIn: own.flatMap(({ groupId }) => groupId ?? []) } } },
       id: { notIn: teachers.map(({ userId }) => userId) },
     },
     select: { id: true },

@@ -1,4 +1,5 @@
-import { DrvsError, type DvosKind, msg, type TemplateView } from '@drvs/contracts';
+import { posix } from 'node:path';
+import { capabilitiesOf, DrvsError, type DvosKind, msg, type TemplateView } from '@drvs/contracts';
 import { NewDrvm, type SettledDrvm } from '../drvms/placement/drvm-request.js';
 import {
   changedTerms,
@@ -80,6 +81,13 @@ export function requireSameTerms(course: Course, input: NewCourse, template: Tem
 /** A course of an earlier release may name no kind. */
 export const dvosOf = ({ request }: Pick<Course, 'request'>): DvosKind =>
   (request as { dvos?: DvosKind }).dvos ?? 'mol';
+
+/** @throws DrvsError InvalidInput for a path that the file API does not reach in the course's DRVMs */
+export function requireReachable(course: Pick<Course, 'request'>, path: string): void {
+  const { filesRoot } = capabilitiesOf(dvosOf(course));
+  if (posix.relative(filesRoot, path).split('/')[0] === '..')
+    throw new DrvsError('InvalidInput', msg`the folder must be below ${filesRoot}`, { field: 'path' });
+}
 
 /** Each DRVM of the course, named after the course until its seat gives it a name. */
 export function drvmRequestOf({ name, request }: CourseTerms): SettledDrvm {

@@ -168,4 +168,13 @@ export class CoursesResolver {
   ): Promise<HandOutView> {
     return this.handOuts.retry(actor, course, handOut);
   }
+
+  @Mutation(() => CourseHandOut, { description: 'Stops its delivery. Files that were delivered stay' })
+  withdrawCourseHandOut(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('handOut') handOut: string,
+  ): Promise<HandOutView> {
+    return this.handOuts.withdraw(actor, course, handOut);
+  }
 }

@@ -108,7 +108,10 @@ export class CoursesService {
     const named = users && new Set(users.map((user) => user.toLowerCase()));
     return this.exclusively(course, () =>
       this.inviteMembers(actor, course, how, portalUrl, (members) => {
-        if (!named) return members.filter(({ invitation }) => all || invitation !== 'pending');
+        if (!named)
+          return members.filter(
+            ({ invitation, invitationError }) => all || invitation !== 'pending' || invitationError,
+          );
         const found = members.filter(({ user }) => named.has(user));
         const stranger = [...named].find((name) => !found.some(({ user }) => user === name));
         if (stranger === undefined) return found;

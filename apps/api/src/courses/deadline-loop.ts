@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { DrvsError, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
+import { type CollectionView, DrvsError, DvosKind, hasOfflineFiles, msg, textFields } from '@drvs/contracts';
 import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { LedgerSession } from '../platform/background-jobs/ledger-session.js';
@@ -35,6 +35,9 @@ interface Due {
   path: string;
   dueAt: Date;
   needsContainer: boolean;
+  /** The DRVM was created after the deadline. */
+  isNewer: boolean;
+  hasCopy: boolean;
 }
 
 /** Copies each person's folder at their deadline. Running DRVMs come first, because only those can still change. */
@@ -72,7 +75,8 @@ export class DeadlineLoop extends RecurringService {
   #due(): Promise<Due[]> {
     return this.database.unrestricted.$queryRaw<Due[]>`
       SELECT a.id::text AS "assignmentId", s.id::text AS "seatId", a.course_id::text AS "courseId", d.id::text AS "drvmId",
-        a.path, due AS "dueAt", d.wanted_state = 'stopped' AND d.dvos <> ALL(${OFFLINE_KINDS}) AS "needsContainer"
+        a.path, due AS "dueAt", d.wanted_state = 'stopped' AND d.dvos <> ALL(${OFFLINE_KINDS}) AS "needsContainer",
+        d.created_at > due AS "isNewer", u.taken_for IS NOT NULL AND u.retry_at IS NULL AS "hasCopy"
       FROM assignment a JOIN course_seat s USING (course_id) JOIN drvm d ON d.id = s.drvm_id
         LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id, coalesce(u.kept_due_at, greatest(a.due_at, u.extended_to)) AS due
       WHERE due <= now() AND coalesce(u.taken_for < due, true) AND coalesce(u.retry_at <= now(), true)
@@ -81,7 +85,7 @@ export class DeadlineLoop extends RecurringService {
 
   /** One that fails is tried again. An earlier copy stays until then. */
   async #copy(
-    { assignmentId, seatId, courseId, drvmId, path, dueAt }: Due,
+    { assignmentId, seatId, courseId, drvmId, path, dueAt, isNewer, hasCopy }: Due,
     signal: AbortSignal,
   ): Promise<void> {
     const { unrestricted: tx } = this.database;
@@ -97,11 +101,16 @@ export class DeadlineLoop extends RecurringService {
       await this.visits.visit(drvmId, signal, async (call) => {
         entries = await store(tx, assignmentId, folder, call);
       });
+      const result = folder.result();
+      // A late joiner has the hand-outs or not yet, and neither is work. A restored DRVM may have work.
+      const isUntouched = isNewer && result.changed === 0 && folder.problems.length === 0;
+      const copy = isUntouched
+        ? { result: toJson(lateJoinerResult(result)), entries: [] }
+        : { result: toJson(result), entries };
       await assignmentRepository.putSubmission(tx, assignmentId, seatId, {
         takenFor: dueAt,
         retryAt: null,
-        result: toJson(folder.result()),
-        entries,
+        ...(!(isUntouched && hasCopy) && copy),
       });
     } catch (error) {
       signal.throwIfAborted();
@@ -113,6 +122,11 @@ export class DeadlineLoop extends RecurringService {
       });
     }
   }
+}
+
+function lateJoinerResult(result: CollectionView): CollectionView {
+  const detail = msg`the DRVM was created after the deadline, and ${result.path} has no work`;
+  return { ...result, outcome: 'missing', files: 0, late: 0, ...textFields('detail', detail) };
 }
 
 /** Large files come last, the smallest first, so that data cannot push the work out. */

@@ -95,11 +95,11 @@ export class HandOutLoop extends RecurringService {
     const all = await handOutFile.findMany({
       where: { handOut: { courseId } },
       omit: { content: true },
-      include: { handOut: { select: { number: true } } },
+      include: { handOut: { select: { number: true, withdrawnAt: true } } },
     });
     return [...Map.groupBy(all, ({ path }) => path).values()].flatMap((versions) => {
       const file = versions.find(({ handOutId }) => handOutId === id);
-      if (!file || versions.some(({ handOut }) => handOut.number > number)) return [];
+      if (!file || versions.some(({ handOut }) => handOut.number > number && !handOut.withdrawnAt)) return [];
       const content = async (): Promise<Uint8Array> =>
         (await handOutFile.findUniqueOrThrow({ where: { id: file.id }, select: { content: true } })).content;
       return [{ ...file, versions, content }];

@@ -15,6 +15,11 @@ export const handOutRepository = {
     return id;
   },
 
+  async withdraw(tx: Transaction, id: string): Promise<void> {
+    await tx.handOut.updateMany({ where: { id, withdrawnAt: null }, data: { withdrawnAt: new Date() } });
+    await tx.handOutDelivery.deleteMany({ where: { handOutId: id, state: { not: 'delivered' } } });
+  },
+
   /** Queues for these DRVMs every hand-out of the course that they do not have. */
   addDeliveries: (
     tx: Transaction,
@@ -22,7 +27,8 @@ export const handOutRepository = {
     drvmIds: readonly string[],
   ): Promise<unknown> => tx.$executeRaw`
     INSERT INTO hand_out_delivery (hand_out_id, drvm_id)
-    SELECT h.id, drvm_id FROM hand_out h, unnest(${drvmIds}::uuid[]) AS drvm_id WHERE h.course_id = ${courseId}::uuid
+    SELECT h.id, drvm_id FROM hand_out h, unnest(${drvmIds}::uuid[]) AS drvm_id
+    WHERE h.course_id = ${courseId}::uuid AND h.withdrawn_at IS NULL
     ON CONFLICT DO NOTHING`,
 
   reviseDeliveries: (

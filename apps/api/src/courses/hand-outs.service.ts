@@ -9,6 +9,7 @@ import { errorSummary } from '../platform/http/error-summary.js';
 import { isId } from '../platform/http/reference.js';
 import { type CourseRow, hasEnded, isOver, requireNotOver } from './course.repository.js';
 import { drvmIdsOf } from './course-leases.js';
+import { requireReachable } from './course-terms.js';
 import { CoursesService } from './courses.service.js';
 import { handOutRepository } from './hand-out.repository.js';
 import { HandOutLoop } from './hand-out-loop.js';
@@ -56,6 +57,7 @@ export class HandOutsService {
       sha256: createHash('sha256').update(file.content).digest('hex'),
       content: new Uint8Array(file.content),
     }));
+    for (const file of files) requireReachable(course, file.path);
     const bytes = files.reduce((sum, { size }) => sum + size, 0);
     const { id: courseId, name, tenantId } = course;
     const id = await this.courses.exclusively(course, () =>
@@ -101,6 +103,28 @@ export class HandOutsService {
     return this.#view(course, id);
   }
 
+  /** Cancels the deliveries that are left, also to later joiners. Delivered files stay, since students may have worked on them. */
+  async withdraw(actor: Actor, reference: string, id: string): Promise<HandOutView> {
+    const course = await this.courses.find(actor, reference, 'teach');
+    await this.#view(course, id);
+    await this.courses.exclusively(course, () =>
+      this.database.system(async (tx) => {
+        await handOutRepository.withdraw(tx, id);
+        await this.audit.append(
+          tx,
+          actor,
+          'course.hand-out.withdraw',
+          `course/${course.name}`,
+          course.tenantId,
+          {
+            handOut: id,
+          },
+        );
+      }),
+    );
+    return this.#view(course, id);
+  }
+
   async #view(course: CourseRow, id: string): Promise<HandOutView> {
     const [view] = isId(id) ? await this.#views(course, id) : [];
     const { name } = course;
@@ -119,7 +143,7 @@ export class HandOutsService {
         deliveries: { include: { drvm: { select: { name: true } } }, orderBy: { drvm: { name: 'asc' } } },
       },
     });
-    return rows.map(({ id, path, files, bytes, replace, createdBy, createdAt, deliveries }) => {
+    return rows.map(({ id, path, files, bytes, replace, createdBy, createdAt, withdrawnAt, deliveries }) => {
       const count = (state: Delivery['state']): number =>
         deliveries.filter((each) => each.state === state).length;
       return {
@@ -130,6 +154,7 @@ export class HandOutsService {
         replace,
         createdBy,
         createdAt: createdAt.toISOString(),
+        withdrawnAt: withdrawnAt?.toISOString() ?? null,
         pending: count('pending'),
         delivered: count('delivered'),
         failed: count('failed'),

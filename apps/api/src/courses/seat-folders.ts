@@ -17,6 +17,8 @@ export interface SeatFolder {
   folder: string;
   isTeam: boolean;
   people: Person[];
+  /** Whose own seat it was, before they left it. */
+  removedUserId: string | null;
 }
 
 export async function seatFolders(
@@ -38,7 +40,7 @@ export async function seatFolders(
     .filter(
       ({ id, drvmId }) => drvmId !== null || members.has(id) || submitted.some(({ seatId }) => seatId === id),
     )
-    .map(({ id, drvmId, drvmName, team }) => {
+    .map(({ id, drvmId, drvmName, team, removedUserId }) => {
       const people = members.get(id) ?? [];
       const folder = drvmName.slice(course.name.length + 1);
       // A person's folder must not look like that of a classmate, so it then has the whole user name.
@@ -47,6 +49,7 @@ export async function seatFolders(
         id,
         drvmId,
         people,
+        removedUserId,
         isTeam: team !== null,
         folder: (isMisleading && people[0]?.user) || folder,
       };

@@ -29,6 +29,10 @@ export async function submissionSeats(
     seatOfAuthor.get(userId) ?? (closed.has(seatId) ? null : seatId);
   const members = seats.flatMap(({ people }) => people);
   const memberIds = new Set(members.map(({ userId }) => userId));
+  // A student who was removed before the deadline still gives their own DRVM's copy its name.
+  for (const { id, removedUserId, people } of seats)
+    if (removedUserId && people.length === 0 && !memberIds.has(removedUserId))
+      seatOfAuthor.getOrInsert(removedUserId, id);
   const removedIds = [...seatOfAuthor.keys()].filter((id) => !memberIds.has(id));
   const removed = (await tx.user.findMany({ where: { id: { in: removedIds } } })).map(
     ({ id, name, displayName }): Person => ({

@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { AssignmentView } from '@drvs/contracts';
 import { Command } from 'commander';
 import { usage } from '../failure.js';
@@ -28,7 +29,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
         { due, folder }: { due: string; folder?: string },
       ) => {
         const path = folder ?? `/home/${name}`;
-        const batch = batchOf(files);
+        const batch = batchOf(files, posix.basename(path));
         const made = await shell.api.post('/courses/{course}/assignments', {
           course,
           body: { name, path, dueAt: due },

@@ -21,7 +21,7 @@ import {
   MAX_HAND_OUT_FILES,
   TreeBatchBuilder,
 } from '@drvs/contracts';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { sleep } from '../api/client.js';
 import { localPaths } from '../copy/path-rules.js';
 import { uploadMode } from '../copy/upload-mode.js';
@@ -63,28 +63,53 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
     .argument('<course>', COURSE)
     .argument('[hand-out]', 'its id')
     .option('--retry', 'retry its deliveries that failed or are waiting')
-    .action(async (name: string, handOut: string | undefined, { retry }: { retry?: boolean }) => {
-      if (handOut !== undefined) {
-        const id = { course: name, handOut };
-        if (retry)
-          return follow(shell, name, await shell.api.post('/courses/{course}/hand-outs/{handOut}/retry', id));
-        return shell.result(await shell.api.get('/courses/{course}/hand-outs/{handOut}', id), renderHandOut);
-      }
-      if (retry) throw usage('--retry needs the id of a hand-out', `See \`drvs course hand-outs ${name}\`.`);
-      shell.table(
-        (await shell.api.get('/courses/{course}/hand-outs', { course: name })).items,
-        `no hand-outs; make one with \`drvs course hand-out ${name} FILE\``,
-        {
-          ID: 'id',
-          CREATED: 'createdAt',
-          PATH: 'path',
-          FILES: 'files',
-          DELIVERED: 'delivered',
-          PENDING: 'pending',
-          FAILED: 'failed',
-        },
-      );
-    });
+    .addOption(
+      new Option('--withdraw', 'stop its delivery, also to later joiners; delivered files stay').conflicts(
+        'retry',
+      ),
+    )
+    .action(
+      async (name: string, handOut: string | undefined, options: { retry?: boolean; withdraw?: boolean }) => {
+        const { retry, withdraw } = options;
+        if (handOut !== undefined) {
+          const id = { course: name, handOut };
+          if (withdraw)
+            return shell.result(
+              await shell.api.post('/courses/{course}/hand-outs/{handOut}/withdraw', id),
+              renderHandOut,
+            );
+          if (retry)
+            return follow(
+              shell,
+              name,
+              await shell.api.post('/courses/{course}/hand-outs/{handOut}/retry', id),
+            );
+          return shell.result(
+            await shell.api.get('/courses/{course}/hand-outs/{handOut}', id),
+            renderHandOut,
+          );
+        }
+        if (retry || withdraw)
+          throw usage(
+            `--${retry ? 'retry' : 'withdraw'} needs the id of a hand-out`,
+            `See \`drvs course hand-outs ${name}\`.`,
+          );
+        shell.table(
+          (await shell.api.get('/courses/{course}/hand-outs', { course: name })).items,
+          `no hand-outs; make one with \`drvs course hand-out ${name} FILE\``,
+          {
+            ID: 'id',
+            CREATED: 'createdAt',
+            PATH: 'path',
+            FILES: 'files',
+            DELIVERED: 'delivered',
+            PENDING: 'pending',
+            FAILED: 'failed',
+            WITHDRAWN: 'withdrawnAt',
+          },
+        );
+      },
+    );
 
   course
     .command('collect')
@@ -117,8 +142,11 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
     });
 }
 
-/** Links are followed. A folder keeps its name, unless it is written `FOLDER/.`. */
-export function batchOf(sources: readonly string[]): Buffer {
+/**
+ * Links are followed. A folder keeps its name, unless it is written `FOLDER/.`.
+ * @param target the name of the receiving folder; a source folder of that name gives its contents
+ */
+export function batchOf(sources: readonly string[], target?: string): Buffer {
   const batch = new TreeBatchBuilder();
   let bytes = 0;
   const add = (local: string, path: string, depth: number): void => {
@@ -141,8 +169,11 @@ export function batchOf(sources: readonly string[]): Buffer {
     batch.add({ path, kind: 'file', mode, modifiedMs: 0, size: 0 }, readFileSync(local));
   };
   try {
-    for (const source of sources.flatMap((each) => localPaths.expand(each)))
-      add(source, basename(source) === '.' ? '' : basename(resolve(source)), 0);
+    for (const source of sources.flatMap((each) => localPaths.expand(each))) {
+      const name = basename(resolve(source));
+      const isContents = basename(source) === '.' || (name === target && statSync(source).isDirectory());
+      add(source, isContents ? '' : name, 0);
+    }
   } catch (error) {
     const { path, code } = error as NodeJS.ErrnoException;
     if (path === undefined) throw error;
@@ -169,13 +200,13 @@ async function follow(shell: Shell, course: string, first: HandOutView): Promise
   });
 }
 
-function renderHandOut({ path, files, replace, delivered, deliveries }: HandOutView): string {
+function renderHandOut({ path, files, replace, delivered, deliveries, withdrawnAt }: HandOutView): string {
   const lines = deliveries.flatMap(({ drvm, state, changed, error }) => [
     ...changed.map((file) => `${drvm}: ${file} had been changed, and was ${replace ? 'renamed' : 'kept'}`),
     ...(state === 'delivered' ? [] : [`${drvm}: ${state}${error ? `: ${error.message}` : ''}`]),
   ]);
   lines.push(
-    `${files} ${files === 1 ? 'file' : 'files'} in ${path}: delivered to ${delivered} of ${deliveries.length} DRVMs`,
+    `${files} ${files === 1 ? 'file' : 'files'} in ${path}: delivered to ${delivered} of ${deliveries.length} DRVMs${withdrawnAt ? '; withdrawn' : ''}`,
   );
   return `${lines.map(onOneLine).join('\n')}\n`;
 }

@@ -83,7 +83,7 @@ export async function withdraw(
   }
 }
 
-function renderSharing({ drvm, owner, isPrivate, access, shares }: SharingView): string {
+function renderSharing({ drvm, owner, isPrivate, course, access, shares }: SharingView): string {
   const facts = renderFacts([
     ['DRVM', drvm],
     [
@@ -95,5 +95,8 @@ function renderSharing({ drvm, owner, isPrivate, access, shares }: SharingView):
     ],
     ['Your access', access],
   ]);
-  return facts + renderSection('', shares, { 'SHARED WITH': 'grantee', ACCESS: 'access' });
+  const staff = course
+    ? `The staff of the course ${course} can read its files, and the teachers can also use it.\n`
+    : '';
+  return facts + staff + renderSection('', shares, { 'SHARED WITH': 'grantee', ACCESS: 'access' });
 }

@@ -124,6 +124,7 @@ export const HandOutsQuery = graphql(`
       bytes
       replace
       createdAt
+      withdrawnAt
       pending
       delivered
       failed
@@ -181,6 +182,14 @@ export const EndCourseMutation = graphql(`
 export const DeleteCourseMutation = graphql(`
   mutation DeleteCourse($course: ID!) {
     deleteCourse(course: $course)
+  }
+`);
+
+export const WithdrawHandOutMutation = graphql(`
+  mutation WithdrawHandOut($course: ID!, $handOut: ID!) {
+    withdrawCourseHandOut(course: $course, handOut: $handOut) {
+      id
+    }
   }
 `);
 

@@ -5,6 +5,7 @@ export const SharingQuery = graphql(`
     sharing(drvm: $drvm) {
       owner
       isPrivate
+      course
       access
       shares {
         grantee

@@ -4,7 +4,9 @@ import { IconHelp } from '@tabler/icons-react';
 import { usePathname } from 'next/navigation';
 import { useLocale, useTranslations } from 'next-intl';
 import { type ReactNode, useContext } from 'react';
+import { useQuery } from 'urql';
 import { BASE_PATH } from '@/graphql/addresses';
+import { SiteQuery } from '@/graphql/session';
 import { languageOf, manualPath } from '@/manual/address';
 import { ViewerContext } from '@/session/viewer-context';
 import { helpPageOf } from './help-pages';
@@ -13,7 +15,9 @@ import { helpPageOf } from './help-pages';
 export function HelpLink(): ReactNode {
   const t = useTranslations('manual');
   const locale = useLocale();
-  const page = helpPageOf(usePathname(), { role: useContext(ViewerContext)?.role, locale });
+  const role = useContext(ViewerContext)?.role;
+  const [{ data }] = useQuery({ query: SiteQuery, pause: role !== 'member' });
+  const page = helpPageOf(usePathname(), { role, teaches: data?.site.teaches, locale });
   const label = t(languageOf(page) === locale ? 'help' : 'helpInEnglish');
   return (
     <ActionIcon

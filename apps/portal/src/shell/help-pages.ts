@@ -62,7 +62,11 @@ const pageIn = (pages: Readonly<Record<string, string>>, path: string): string |
   Object.entries(pages).find(([route]) => matches(route, path))?.[1];
 
 /** The page for a path of the portal; the manual's contents for a path without one. */
-export function helpPageOf(path: string, { role, locale }: { role?: string; locale?: string } = {}): string {
+export function helpPageOf(
+  path: string,
+  { role, teaches, locale }: { role?: string; teaches?: boolean; locale?: string } = {},
+): string {
+  if (role === 'member' && teaches && path === '/') return 'start/teacher.md';
   const page = (role === 'member' && pageIn(MEMBER_PAGES, path)) || (pageIn(HELP_PAGES, path) ?? 'README.md');
   return (locale === 'es' && SPANISH_PAGES[page]) || page;
 }

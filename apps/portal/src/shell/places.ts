@@ -53,7 +53,7 @@ const PLACES = [
   },
   { group: 'compute', href: '/templates', key: 'templates', letter: 'm', icon: IconTemplate, isFor: isStaff },
   { group: 'compute', href: '/images', key: 'images', letter: 'i', icon: IconPackage },
-  { group: 'compute', href: '/software', key: 'software', letter: 'w', icon: IconBox, isFor: isStaff },
+  { group: 'compute', href: '/software', key: 'software', letter: 'w', icon: IconBox },
   { group: 'compute', href: '/backups', key: 'backups', letter: 'b', icon: IconArchive },
   { group: 'infrastructure', href: '/nodes', key: 'nodes', letter: 'n', icon: IconServer, isFor: seesPower },
   {

@@ -125,6 +125,7 @@ export const HandOutView = z.object({
   replace: z.boolean(),
   createdBy: z.string(),
   createdAt: Timestamp,
+  withdrawnAt: Timestamp.nullable(),
   pending: z.int(),
   delivered: z.int(),
   failed: z.int(),

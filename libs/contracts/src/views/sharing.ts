@@ -23,6 +23,7 @@ export const SharingView = z.object({
   drvmId: z.string(),
   owner: DrvmView.shape.owner,
   isPrivate: DrvmView.shape.isPrivate,
+  course: z.string().nullable().describe('The course whose staff reach the DRVM without a share'),
   access: Access,
   shares: z.array(
     z.object({

@@ -17,6 +17,7 @@ import { isReplicated } from '../model/protection.js';
 import { drvmRepository } from '../repositories/drvm.repository.js';
 import { requireNothingUnderWay } from '../slice-changes/change-records.js';
 import { specifiedDrvm } from '../specs/container-spec.js';
+import { isCourseCreator } from './course-creator.js';
 import { warningParams } from './event-warnings.js';
 import { listOffGuests } from './guest-start.js';
 import { guestStopParams, type StopDrvm, skipShutdown } from './guest-stop.js';
@@ -119,7 +120,9 @@ export class DrvmCommandsService {
     return this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
       if (!drvm.isPrivate) requirePermission(actor, 'drvm:write');
-      await requireAccess(tx, actor, drvm, kind === 'drvm.delete' ? 'owner' : 'manage');
+      if (kind === 'drvm.delete') await requireAccess(tx, actor, drvm, 'owner');
+      else
+        await requireAccess(tx, actor, drvm, (await isCourseCreator(tx, actor, drvm.id)) ? 'use' : 'manage');
       const isOwnersDeletion = kind === 'drvm.delete' && !administersDrvms(actor);
       if (
         isOwnersDeletion &&

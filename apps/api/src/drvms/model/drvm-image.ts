@@ -8,6 +8,7 @@ import {
   isDiskImage,
   msg,
 } from '@drvs/contracts';
+import type { Image } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
 export const pinnedName = ({ name, digest }: { name: string; digest: string }): string => `${name}@${digest}`;
@@ -48,15 +49,22 @@ export async function withPinnedImage<Request extends ImageRequest>(
     });
   }
   if (image === HOST_IMAGE) return { ...request, image: undefined };
-  const [name, digest] = image.split('@');
-  const rows = await tx.image.findMany({
-    where: { tenantId: tenant.id, ...(digest ? { digest } : { name }) },
-  });
-  const row = rows.find((one) => one.name === name) ?? rows[0];
+  const row = await findNamedImage(tx, tenant.id, image);
   if (row === undefined) throw noImage(tenant.name, image);
   requireImageFor(dvos, row);
   const disk = DiskFacts.safeParse(row.disk).data;
   return { ...request, ...(disk && hardwareFor(request, disk)), image: pinnedName(row) };
+}
+
+/** @param image NAME or NAME@DIGEST */
+export async function findNamedImage(
+  tx: Pick<Transaction, 'image'>,
+  tenantId: string,
+  image: string,
+): Promise<Image | undefined> {
+  const [name, digest] = image.split('@');
+  const rows = await tx.image.findMany({ where: { tenantId, ...(digest ? { digest } : { name }) } });
+  return rows.find((one) => one.name === name) ?? rows[0];
 }
 
 export function requireDefaultHardware({

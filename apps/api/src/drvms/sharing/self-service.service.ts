@@ -166,7 +166,8 @@ async function addCourses(tx: Transaction, drvms: HomeView['drvms']): Promise<vo
   for (const { id, course, name, path, dueAt } of rows) {
     const drvm = drvms.find((each) => each.id === id)!;
     drvm.course = course;
-    if (dueAt !== null && dueAt > new Date())
+    // No copy is taken of a DRVM that is deleted by then.
+    if (dueAt !== null && dueAt > new Date() && (drvm.deletesAt === null || dueAt < new Date(drvm.deletesAt)))
       drvm.assignments.push({ name, path, dueAt: dueAt.toISOString() });
   }
 }

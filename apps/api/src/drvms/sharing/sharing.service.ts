@@ -61,13 +61,22 @@ export class SharingService {
     private readonly admissions: AdmissionsService,
   ) {}
 
-  show(actor: Actor, reference: string): Promise<SharingView> {
+  async show(actor: Actor, reference: string): Promise<SharingView> {
     requirePermission(actor, 'drvm:read');
-    return this.database.as(actor, async (tx) => {
+    const sharing = await this.database.as(actor, async (tx) => {
       const drvm = await findReachableDrvm(tx, reference);
       await includeAdmitted(tx);
       return { ...(await sharingOf(tx, drvm)), access: (await accessTo(tx, actor, [drvm.id]))(drvm.id) };
     });
+    return { ...sharing, course: await this.#courseOf(sharing.drvmId) };
+  }
+
+  /** Students do not see courses, so this is read without row-level security. */
+  async #courseOf(drvmId: string): Promise<string | null> {
+    const where = { seats: { some: { drvmId } } };
+    return (
+      (await this.database.unrestricted.course.findFirst({ where, select: { name: true } }))?.name ?? null
+    );
   }
 
   /** Shares stay when the DRVM passes to another owner. */
@@ -169,7 +178,7 @@ export class SharingService {
     });
     // The actor may just have given up its own access.
     const access = await this.database.as(actor, (tx) => accessTo(tx, actor, [id]));
-    return { ...sharing, access: access(id) };
+    return { ...sharing, access: access(id), course: await this.#courseOf(id) };
   }
 }
 
@@ -198,7 +207,7 @@ async function findGrantee(tx: Transaction, actor: Actor, { id: drvmId, tenant }
   return { name: user.name, share: { drvmId, userId: user.id } };
 }
 
-async function sharingOf(tx: Transaction, drvm: DrvmRow): Promise<Omit<SharingView, 'access'>> {
+async function sharingOf(tx: Transaction, drvm: DrvmRow): Promise<Omit<SharingView, 'access' | 'course'>> {
   const rows = await tx.drvmShare.findMany({ where: { drvmId: drvm.id }, include: WITH_GRANTEE });
   const shares = rows.map((row) => ({ grantee: granteeOf(row), access: row.access as ShareAccess }));
   return {

@@ -14,8 +14,9 @@ import { alreadyExists } from '../../platform/database/sql-state.js';
 import { errorSummary, noticeFields } from '../../platform/http/error-summary.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
-import { SiteService } from '../../platform/settings/site.service.js';
+import { type DefaultDvos, SiteService } from '../../platform/settings/site.service.js';
 import { QueueService } from '../lifecycle/queue.service.js';
+import { findNamedImage, requireImageFor } from '../model/drvm-image.js';
 import { defaultWarnings, withDefaults } from '../placement/drvm-defaults.js';
 import type { NewDrvm, SettledDrvm } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
@@ -67,8 +68,10 @@ export class TemplatesService {
     requirePermission(actor, 'template:write');
     checkedUserData(TemplateBody.parse(body).userData);
     const reference = tenant ?? actor.tenantId;
+    const site = await this.site.defaultDvos();
     return this.database.as(actor, async (tx) => {
       const tenantId = reference === null ? null : (await findTenant(tx, reference)).id;
+      await requireSuitableImage(tx, tenantId, body, site);
       const row = await tx.template
         .create({ data: { name, tenantId, description, body: toJson(body), createdBy: actorLabel(actor) } })
         .catch(
@@ -90,6 +93,7 @@ export class TemplatesService {
     generation: number | null,
   ): Promise<TemplateView> {
     requirePermission(actor, 'template:write');
+    const site = await this.site.defaultDvos();
     return this.database.as(actor, async (tx) => {
       const { id, name, tenantId } = await findTemplate(tx, actor, reference);
       // Written first, which locks the row: concurrent changes are merged one after the other.
@@ -104,6 +108,7 @@ export class TemplatesService {
       }
       requireGeneration(`the template ${name}`, generation, row.generation - 1);
       const body = changedBody(row.body as Record<string, unknown>, change) as Prisma.InputJsonObject;
+      await requireSuitableImage(tx, tenantId, body, site);
       const changed = await tx.template.update({ where: { id }, data: { body } });
       // User data may hold secrets, and the audit log cannot be changed.
       const audited = body.userData ? { ...body, userData: '(not recorded)' } : body;
@@ -244,6 +249,18 @@ export class TemplatesService {
       operation: made.operation.id,
     };
   }
+}
+
+/** An image that is imported later, or a template for all departments, is checked when a DRVM is created. */
+async function requireSuitableImage(
+  tx: Transaction,
+  tenantId: string | null,
+  body: object,
+  { defaultDvos }: DefaultDvos,
+): Promise<void> {
+  const { dvos = defaultDvos, image } = TemplateBody.parse(body);
+  const row = tenantId && image && (await findNamedImage(tx, tenantId, image));
+  if (row) requireImageFor(dvos, row);
 }
 
 function requireName(name: string): void {

@@ -52,6 +52,7 @@ const COUNTERPARTS = {
     handOut: 'handOutToCourse',
     showHandOut: 'courseHandOut',
     retry: 'retryCourseHandOut',
+    withdraw: 'withdrawCourseHandOut',
   },
   courses: {
     list: 'courses',

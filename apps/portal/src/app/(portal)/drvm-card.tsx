@@ -115,7 +115,9 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             </Strong>
           ))}
           {state === 'stopped' && !mayStart && !startsOnUse && (
-            <Text size="sm">{t(hasExpired ? 'askToExtend' : 'askToStart')}</Text>
+            <Text size="sm">
+              {t(!hasExpired ? 'askToStart' : kind?.pooledFiles ? 'filesRemain' : 'askToExtend')}
+            </Text>
           )}
         </div>
         {sshPort && allows(access, 'use') && !hasExpired && (

@@ -6,7 +6,7 @@ import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { HomeQuery } from '@/graphql/home';
-import { CourseQuotasQuery } from '@/graphql/teaching';
+import { CourseQuotasQuery, ReceiptsQuery } from '@/graphql/teaching';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { ActionButton } from '@/parts/buttons';
@@ -23,6 +23,7 @@ import { DrvmCard } from './drvm-card';
 const ReceiptsPanel = dynamic(() => import('./receipts-panel'), { ssr: false });
 
 const REFRESH_MS = 3_000;
+const RECEIPTS_REFRESH_MS = 15_000;
 
 /** A member's DRVMs: their own, those shared with them, and those of the whole department. */
 export default function MemberHome() {
@@ -31,6 +32,8 @@ export default function MemberHome() {
   const { data, error, refresh } = usePolledQuery({ query: HomeQuery }, REFRESH_MS);
   const tCourses = useTranslations('courses');
   const [courseQuota] = usePolledQuery({ query: CourseQuotasQuery }).data?.courseQuotas ?? [];
+  // Marks outlive the DRVMs of their course.
+  const receipts = usePolledQuery({ query: ReceiptsQuery }, RECEIPTS_REFRESH_MS).data?.receipts ?? [];
   const [isCreating, setCreating] = useState(false);
   useDocumentTitle(`${t('title')} · DRVS`);
 
@@ -87,7 +90,7 @@ export default function MemberHome() {
           <DrvmCard key={drvm.id} drvm={drvm} />
         ))}
       </SimpleGrid>
-      {drvms.some(({ course }) => course) && <ReceiptsPanel />}
+      {receipts.length > 0 && <ReceiptsPanel receipts={receipts} />}
       {total > drvms.length && (
         <Anchor component={Link} href="/drvms">
           {t('all', { count: total })}

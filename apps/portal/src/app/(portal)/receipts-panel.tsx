@@ -2,25 +2,19 @@
 import { Anchor, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
+import type { ReceiptsQuery } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
-import { ReceiptsQuery } from '@/graphql/teaching';
 import { Section } from '@/parts/section';
 import { Note } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { useMoment } from '@/parts/use-moment';
-import { usePolledQuery } from '@/parts/use-polled-query';
 import { Collection } from './courses/[course]/members-panel';
 import { contentOf } from './drvms/[name]/files/file-requests';
 
-const REFRESH_MS = 15_000;
-
 /** What was collected from a student at each deadline, and what the teacher has returned. */
-export default function ReceiptsPanel(): ReactNode {
+export default function ReceiptsPanel({ receipts }: Pick<ReceiptsQuery, 'receipts'>): ReactNode {
   const t = useTranslations('home.receipts');
   const moment = useMoment();
-  const { data } = usePolledQuery({ query: ReceiptsQuery }, REFRESH_MS);
-  const receipts = data?.receipts ?? [];
-  if (receipts.length === 0) return null;
   return (
     <Section title={t('title')}>
       <Table heads={[t('assignment'), t('receipt'), t('feedback')]}>

@@ -5,6 +5,7 @@ import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { CoursesQuery as QueryData } from '@/gen/graphql';
 import { CoursesQuery } from '@/graphql/courses';
+import { CourseQuotasQuery } from '@/graphql/teaching';
 import { Awaited } from '@/parts/awaited';
 import { ActionButton } from '@/parts/buttons';
 import { byName } from '@/parts/by-name';
@@ -15,6 +16,7 @@ import { useAllPages } from '@/parts/lists/use-all-pages';
 import { ScreenHead } from '@/parts/screen-head';
 import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { courseHref } from './course-href';
 
@@ -27,7 +29,9 @@ export function CoursesScreen() {
   const t = useTranslations('courses');
   const tDrvms = useTranslations('drvms');
   const format = useFormatter();
-  const mayManage = mayManageDrvms(useViewer().role);
+  const { role } = useViewer();
+  const mayManage = mayManageDrvms(role);
+  const quotas = usePolledQuery({ query: CourseQuotasQuery, pause: role !== 'member' }).data?.courseQuotas;
   const { items, error, refresh } = useAllPages(CoursesQuery, coursesOf, REFRESH_MS);
 
   if (!items) return <Awaited error={error} onRetry={refresh} height={240} />;
@@ -35,7 +39,7 @@ export function CoursesScreen() {
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={t('what')}>
-        {mayManage && (
+        {(mayManage || !!quotas?.length) && (
           <ActionButton icon={IconPlus} iconSize={18} component={Link} href="/courses/new">
             {t('create')}
           </ActionButton>

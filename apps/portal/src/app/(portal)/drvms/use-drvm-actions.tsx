@@ -22,13 +22,18 @@ const APPLIES: Record<DrvmAction, (drvm: Drvm) => boolean> = {
 };
 
 /** Start, stop, suspend and delete for selected DRVMs. The dialog is rendered apart from the buttons, as it outlives the selection. */
-export function useDrvmActions(selected: readonly Drvm[], onDone: (failed: { id: string }[]) => void) {
+export function useDrvmActions(
+  selected: readonly Drvm[],
+  onDone: (failed: { id: string }[]) => void,
+  { mayDelete = true } = {},
+) {
   const t = useTranslations('drvms.bulk');
   const [asked, setAsked] = useState<{ action: DrvmAction; drvms: Drvm[] } | null>(null);
   const kinds = useDvosKinds();
   const canSuspend = ({ dvos }: Drvm): boolean =>
     kinds.find(({ name }) => name === dvos)?.suspension !== false;
-  const buttons = (Object.keys(APPLIES) as DrvmAction[]).map((action) => {
+  const offered = (Object.keys(APPLIES) as DrvmAction[]).filter((action) => mayDelete || action !== 'delete');
+  const buttons = offered.map((action) => {
     const drvms = selected.filter(
       (drvm) => APPLIES[action](drvm) && (action !== 'suspend' || canSuspend(drvm)),
     );

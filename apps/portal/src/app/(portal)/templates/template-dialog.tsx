@@ -74,8 +74,11 @@ export default function TemplateDialog({
   const hasLogins = kinds.some((kind) => kind.name === dvos && kind.logins);
   const owner = viewer.tenant ?? template?.tenant ?? tenant;
   const images =
-    usePolledQuery({ query: ImagesQuery, variables: { tenant: owner }, pause: !hasLogins || !owner }).data
-      ?.images.nodes ?? [];
+    usePolledQuery({
+      query: ImagesQuery,
+      variables: { tenant: owner },
+      pause: !hasLogins || !owner,
+    }).data?.images.nodes.filter(({ files }) => (files === 0) === (dvos === 'vm')) ?? [];
   const endsAt = body.lease?.endsAt;
   const hasLease =
     draft.leaseDays !== '' || (body.lease !== undefined && body.lease.forSeconds === undefined);

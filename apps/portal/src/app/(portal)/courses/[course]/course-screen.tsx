@@ -129,6 +129,7 @@ export function CourseScreen({ reference }: { reference: string }) {
       <MembersPanel
         members={courseMembers}
         mayManage={mayManage}
+        mayDeleteDrvms={isAdmin}
         onRemove={mayTeach ? (user) => setAsked({ action: 'remove', users: [user] }) : undefined}
         onInvite={(users) => setAsked({ action: 'invite', users })}
         onChanged={refresh}

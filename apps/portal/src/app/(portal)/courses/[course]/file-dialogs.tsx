@@ -10,7 +10,7 @@ import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
 import classes from '@/parts/import/table-drop.module.css';
 import { Refusal } from '@/parts/refusal';
-import { Strong } from '@/parts/small';
+import { Note, Strong } from '@/parts/small';
 import {
   type Chosen,
   droppedFiles,
@@ -48,6 +48,14 @@ export function FolderField({ value, onChange }: { value: string; onChange: (val
   );
 }
 
+/** A folder `tp2` that is handed out to `/home/tp2` is that folder, so its contents go there. */
+function withoutTargetFolder(files: readonly Chosen[], target: string): Chosen[] {
+  const prefix = `${target.trim().split('/').findLast(Boolean)}/`;
+  return files.map((each) =>
+    each.path.startsWith(prefix) ? { ...each, path: each.path.slice(prefix.length) } : each,
+  );
+}
+
 export function HandOutDialog({ course, into = '/home', onClose }: Props & { into?: string }) {
   const t = useTranslations('courses.handOut');
   const { bytes } = useAmounts();
@@ -57,6 +65,7 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
   const [isSending, setSending] = useState(false);
   const [error, setError] = useState<CombinedError>();
   const files = chosen.filter(({ file }) => file !== null);
+  const placed = withoutTargetFolder(files, path);
   const size = files.reduce((sum, { file }) => sum + (file?.size ?? 0), 0);
   const isTooLarge = files.length > MAX_FILES || size > MAX_MIB * 1024 ** 2;
   const submit = async () => {
@@ -64,7 +73,7 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
     const failure = await ask(
       'POST',
       urlOf(course, 'hand-outs', { path: path.trim(), replace: String(replace) }),
-      batchOf(files).body,
+      batchOf(placed).body,
     );
     setSending(false);
     if (failure) setError(failure);
@@ -110,6 +119,9 @@ export function HandOutDialog({ course, into = '/home', onClose }: Props & { int
           </Text>
         </Stack>
         <FolderField value={path} onChange={setPath} />
+        {placed[0] && (
+          <Note>{t('example', { path: `${path.trim().replace(/\/+$/, '')}/${placed[0].path}` })}</Note>
+        )}
         <Checkbox
           label={t('replace')}
           description={t('replaceHint')}

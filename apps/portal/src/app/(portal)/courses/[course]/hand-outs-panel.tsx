@@ -4,9 +4,11 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { HandOutsQuery } from '@/gen/graphql';
-import { RetryHandOutMutation } from '@/graphql/courses';
+import { RetryHandOutMutation, WithdrawHandOutMutation } from '@/graphql/courses';
 import { useAmounts } from '@/parts/amounts';
+import { DangerButton } from '@/parts/buttons';
 import { ErrorText } from '@/parts/error-text';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
 import { SmallButton } from '@/parts/small';
@@ -32,6 +34,8 @@ export default function HandOutsPanel({
   const { bytes } = useAmounts();
   const [showsAll, setShowsAll] = useState(false);
   const [{ error }, retry] = useMutation(RetryHandOutMutation);
+  const [, withdraw] = useMutation(WithdrawHandOutMutation);
+  const [withdrawing, setWithdrawing] = useState<{ id: string; path: string }>();
   // An older one stays in view while it needs attention.
   const shown = handOuts.filter(
     ({ pending, failed }, index) => showsAll || index < LATEST_SHOWN || pending + failed > 0,
@@ -67,6 +71,15 @@ export default function HandOutsPanel({
                       {t('retry')}
                     </SmallButton>
                   )}
+                  {handOut.withdrawnAt && <Tag color="gray">{t('withdrawn')}</Tag>}
+                  {!handOut.withdrawnAt && mayManage && (
+                    <DangerButton
+                      label={t('withdrawThis', { path })}
+                      onClick={() => setWithdrawing({ id, path })}
+                    >
+                      {t('withdraw')}
+                    </DangerButton>
+                  )}
                 </Group>
                 {notable.length > 0 && (
                   <details>
@@ -86,6 +99,16 @@ export default function HandOutsPanel({
         )}
         <Refusal error={error} />
       </Stack>
+      {withdrawing && (
+        <ConfirmDialog
+          title={t('withdrawThis', { path: withdrawing.path })}
+          what={t('withdrawWhat')}
+          does={t('withdraw')}
+          act={() => withdraw({ course, handOut: withdrawing.id })}
+          onClose={() => setWithdrawing(undefined)}
+          onDone={onChanged}
+        />
+      )}
     </Section>
   );
 }

@@ -19,6 +19,7 @@ const COLORS: Record<string, string> = {
   accepted: 'teal',
   pending: 'blue',
   expired: 'orange',
+  bounced: 'red',
   collected: 'teal',
   partial: 'orange',
   failed: 'red',
@@ -27,12 +28,14 @@ const COLORS: Record<string, string> = {
 export function MembersPanel({
   members,
   mayManage,
+  mayDeleteDrvms,
   onInvite,
   onRemove,
   onChanged,
 }: {
   members: Members;
   mayManage: boolean;
+  mayDeleteDrvms: boolean;
   onInvite: (users: string[]) => void;
   onRemove?: (user: string) => void;
   onChanged: () => void;
@@ -43,7 +46,13 @@ export function MembersPanel({
   const people = useMemo(
     () =>
       members
-        .map((member) => ({ ...member, id: member.user, name: member.displayName ?? member.user }))
+        .map((member) => ({
+          ...member,
+          id: member.user,
+          name: member.displayName ?? member.user,
+          invitation:
+            member.invitation === 'pending' && member.invitationError ? 'bounced' : member.invitation,
+        }))
         .sort((a, b) => byName(a.name, b.name)),
     [members],
   );
@@ -83,10 +92,14 @@ export function MembersPanel({
       id ? [[id, { id, name: drvm ?? id, state: drvmState ?? '' }] as const] : [],
     ),
   );
-  const { buttons, dialog } = useDrvmActions([...drvms.values()], (failed) => {
-    list.select(people.filter(({ drvmId }) => failed.some(({ id }) => id === drvmId)));
-    onChanged();
-  });
+  const { buttons, dialog } = useDrvmActions(
+    [...drvms.values()],
+    (failed) => {
+      list.select(people.filter(({ drvmId }) => failed.some(({ id }) => id === drvmId)));
+      onChanged();
+    },
+    { mayDelete: mayDeleteDrvms },
+  );
   const uninvited = list.selected
     .filter(({ invitation }) => invitation !== 'accepted')
     .map(({ user }) => user);
@@ -197,7 +210,8 @@ export function Collection({
         {path} · {format.dateTime(new Date(at), { dateStyle: 'short', timeStyle: 'short' })}
         {!!changed && ` · ${t('collection.changed', { count: changed })}`}
         {!!leftOut?.length && ` · ${t('collection.leftOut', { names: leftOut.join(', ') })}`}
-        {(outcome === 'partial' || outcome === 'failed') && ` · ${translate(detailText ?? detail)}`}
+        {(outcome === 'partial' || outcome === 'failed' || (outcome === 'missing' && detailText)) &&
+          ` · ${translate(detailText ?? detail)}`}
       </Detail>
     </>
   );

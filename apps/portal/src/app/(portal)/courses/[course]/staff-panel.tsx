@@ -62,7 +62,9 @@ export default function StaffPanel({
           onClose={close}
         >
           <TextInput
+            name="user"
             label={t('user')}
+            description={t('userHint')}
             value={draft.user}
             onChange={(event) => setDraft({ ...draft, user: event.currentTarget.value })}
             required

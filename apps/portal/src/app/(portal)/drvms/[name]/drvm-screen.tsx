@@ -22,6 +22,7 @@ import { isProgram } from './is-program';
 import { PROCESSES_SHOWN, WHOLE_LIST } from './process-search';
 import { ProcessesPanel, type ShownProcesses } from './processes-panel';
 import { SliceCard } from './slice-card';
+import { useIsOwnProcess } from './use-own-process';
 
 const REFRESH_MS = 2_000;
 const SEARCH_AFTER_MS = 300;
@@ -92,9 +93,10 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     setPage({ ...data.processPage, after: asked.after });
     setUpdatedAt(new Date());
   }, [data]);
+  const isOwn = useIsOwnProcess(drvm, isUp);
   const known = [...(page?.processes ?? []), ...(page?.chosen ? [page.chosen] : [])];
   // The program shown by default stays when it ends; only another choice replaces its output.
-  const firstProgram = known.find(isProgram);
+  const firstProgram = known.find((process) => isProgram(process) && isOwn(process));
   if (chosenPid === null && firstProgram) setChosenPid(firstProgram.pid);
   const shownPid = chosenPid ?? (page && ended[0]?.pid) ?? null;
   const shownCommand = [...known, ...ended].find((process) => process.pid === shownPid)?.command ?? '';

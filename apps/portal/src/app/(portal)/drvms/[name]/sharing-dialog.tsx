@@ -65,6 +65,7 @@ export default function SharingDialog({
             {sharing.owner
               ? t('private', { owner: sharing.owner })
               : t(sharing.isPrivate ? 'ownerless' : 'open')}
+            {sharing.course && ` ${t('courseStaff', { course: sharing.course })}`}
           </Text>
           {sharing.access === 'admin' && (
             <OwnerForm
