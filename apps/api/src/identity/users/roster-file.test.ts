@@ -74,3 +74,18 @@ test('any name is kept in UTF-8 and UTF-16', async () => {
     for (const encoding of ['utf8', 'utf16le'] as const)
       expect(await namesIn(Buffer.from(`\uFEFF${rosterOf(name)}`, encoding))).toContain(name);
 });
+
+test.each([
+  ['Manual Posting', 'Points Possible'],
+  ['Publicación manual', 'Puntos posibles'],
+])(
+  "the row %s of Canvas's gradebook is left out, but no other row without a person",
+  async (posting, points) => {
+    const gradebook = `Student,ID,SIS Login ID,Lab (7)\n,,,${posting}\n    ${points},,,10\n"Paz, Ana",1,apaz,9\n,2,,8\n`;
+    const { entries } = await readRoster(Buffer.from(gradebook).toString('base64'));
+    expect(entries.map(({ line, name, fault }) => [line, name, fault !== null])).toEqual([
+      [4, 'apaz', false],
+      [5, '', true],
+    ]);
+  },
+);

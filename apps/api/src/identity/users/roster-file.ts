@@ -42,9 +42,9 @@ const STAFF_WORDS = [
     /^((teaching )?assistant|ta|tutora?|non-editing teacher|ayudante|auxiliar|jtp|profesora? sin permiso de edición)$/,
   ],
 ] as const;
-/** Canvas adds these to a gradebook. */
-const NO_PERSON =
-  /^(points possible|puntos posibles|student, test|test student|(de )?prueba, estudiante( de)?)$/i;
+/** Canvas adds these two rows to a gradebook. */
+const POINTS_POSSIBLE = /^(points possible|puntos posibles)$/i;
+const TEST_STUDENT = /^(student, test|test student|(de )?prueba, estudiante( de)?)$/i;
 /** The label of a spreadsheet's summary row, which is also a valid user name. */
 const SUMMARY = /^((sub)?total(e?s)?|average|promedio)$/i;
 /** A number with thousands separators or an exponent, as a spreadsheet formats a student number. */
@@ -61,16 +61,19 @@ export async function readRoster(
   const { rows, noticeTexts: notices, headers } = await readRosterTable(bytes, options);
   // UTF-16 and workbooks have zero bytes. Their names, like those in UTF-8, are read exactly.
   if (!isUtf8(bytes) && !bytes.includes(0)) requireLegibleNames(rows);
-  const entries = rows.flatMap((row) => {
-    if (isPerson(row)) return entryOf(row, options);
+  const entries = rows.flatMap((row, index) => {
+    if (isPerson(row, rows[index + 1])) return entryOf(row, options);
     notices.push(msg`line ${row.line} is not a person, and is left out`);
     return [];
   });
   return { entries, notices, headers };
 }
 
-function isPerson({ cells }: TableRow<RosterColumn>): boolean {
-  if (NO_PERSON.test(cells.student?.text ?? '')) return false;
+function isPerson({ cells }: TableRow<RosterColumn>, next?: TableRow<RosterColumn>): boolean {
+  const student = cells.student?.text ?? '';
+  if (POINTS_POSSIBLE.test(student) || TEST_STUDENT.test(student)) return false;
+  // Above the points, Canvas says how each assignment's marks are posted, in the teacher's language.
+  if (Object.keys(cells).length === 0 && POINTS_POSSIBLE.test(next?.cells.student?.text ?? '')) return false;
   return !(Object.keys(cells).length === 1 && SUMMARY.test(cells.username?.text ?? ''));
 }
 
