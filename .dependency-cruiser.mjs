@@ -66,6 +66,7 @@ const apiLayers = {
     'webhooks',
   ],
   orchestration: ['schedules', 'maintenance', 'failure', 'refresh', 'plans', 'power'],
+  lti: [],
   courses: [],
   interactive: ['gateways', 'ports', 'applications', 'ssh', 'streams'],
   gateway: [],

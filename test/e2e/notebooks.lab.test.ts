@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { strFromU8, unzipSync } from 'fflate';
 import type { Browser, Page } from 'playwright-core';
 import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
+import { startLtiPlatform } from '../support/lti-platform.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
 
@@ -241,6 +242,56 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       const page = await (await newContext()).newPage();
       await page.goto((await drvs('app open own jupyterlab')).url);
       await page.locator('.jp-LauncherCard').first().waitFor({ timeout: 120_000 });
+    });
+
+    test('a course is linked to Moodle, and its students reach JupyterLab from there, also from a frame', async () => {
+      const moodle = await startLtiPlatform('moodle', stack.url);
+      using _ = { [Symbol.dispose]: moodle.stop };
+      moodle.people.optica = [
+        { id: '1', role: 'Instructor' },
+        { id: '2', username: 'luz', name: 'Luz Vega' },
+        { id: '3', username: 'olga', name: 'Olga Rey' },
+      ];
+      await drvs(`lti register moodle --kind moodle --site ${moodle.url} --client-id ${moodle.clientId}`);
+      const { password } = await drvs('user create olga --tenant fisica --role member');
+      const file = btoa('username,role\npaz,teacher');
+      await stack.rest('POST', 'courses', { name: 'optica', tenant: 'fisica', template: 'aula', file });
+      const click = async (path) => {
+        const page = await (await newContext()).newPage();
+        await page.goto(moodle.url + path, { waitUntil: 'commit' });
+        return page;
+      };
+      const early = await click('/click/optica/2');
+      await early.getByText('aún no está vinculado').waitFor();
+
+      await admin.goto(`${moodle.url}/click/optica/1`, { waitUntil: 'commit' });
+      await admin.getByRole('option', { name: 'optica (fisica)' }).waitFor({ state: 'attached' });
+      await admin.getByLabel('Curso de DRVS').selectOption('optica (fisica)');
+      await inspect(admin, 'lti-link');
+      await press(admin, 'Vincular');
+      await admin.getByText('Olga Rey').waitFor();
+      await inspect(admin, 'lti-course');
+
+      const framed = await click('/framed/optica/2');
+      const [tab] = await Promise.all([
+        framed.context().waitForEvent('page'),
+        framed.frameLocator('iframe').getByRole('link', { name: 'Abrir DRVS en una ventana nueva' }).click(),
+      ]);
+
+      const olga = await click('/click/optica/3');
+      await olga.getByRole('link', { name: 'Usar mi cuenta' }).waitFor();
+      await inspect(olga, 'lti-choice');
+      await olga.getByRole('link', { name: 'Usar mi cuenta' }).click();
+      await olga.locator('input[autocomplete=username]').fill('olga');
+      await olga.locator('input[autocomplete=current-password]').fill(password);
+      await olga.keyboard.press('Enter');
+      await olga.getByText('como Olga Rey').waitFor();
+      await inspect(olga, 'lti-connect');
+      await press(olga, 'Conectar y continuar');
+      for (const page of [tab, olga]) {
+        await page.waitForURL(/jupyterlab-\w+\.localhost/, INSTALL);
+        await page.locator('.jp-LauncherCard').first().waitFor();
+      }
     });
   });
 });

@@ -12,7 +12,9 @@ it('shows the result of the test when a mail server is saved, and sends another'
     mailTest: { recipient: 'ana@example.org', error: '535 Bad password' },
   };
   const testMail = { recipient: 'ana@example.org', error: null };
-  await show(<SettingsScreen />, { api: { settings, setSetting, testMail, mailFailures: [] } });
+  await show(<SettingsScreen />, {
+    api: { settings, setSetting, testMail, mailFailures: [], ltiPlatforms: [] },
+  });
   await user.click(await screen.findByRole('button', { name: /Outgoing mail/ }));
   await user.click(await screen.findByRole('button', { name: 'Save' }));
   expect((await screen.findByRole('alert')).textContent).toMatch(/ana@example.org failed.*535 Bad password/);

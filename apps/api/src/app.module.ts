@@ -33,6 +33,7 @@ import { ProjectsModule } from './jobs/projects/projects.module.js';
 import { JobQueueModule } from './jobs/queue/job-queue.module.js';
 import { ReservationsModule } from './jobs/reservations/reservations.module.js';
 import { ServicesModule } from './jobs/services/services.module.js';
+import { LtiModule } from './lti/lti.module.js';
 import { ClusterHistory } from './monitoring/cluster-map/cluster-history.service.js';
 import { ClusterMaps } from './monitoring/cluster-map/cluster-map.service.js';
 import { MetricsModule } from './monitoring/metrics/metrics.module.js';
@@ -93,6 +94,7 @@ export class AppModule {
         TemplatesModule,
         SharingModule,
         CoursesModule,
+        LtiModule,
         OperationsModule,
         ProcessesModule,
         ConsolesModule,

@@ -58,6 +58,13 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs course software redes pandas matplotlib R',
     'drvs course software redes --file environment.yml',
   ],
+  'lti register': [
+    'drvs lti register moodle --kind moodle --site https://campus.example.org --client-id Xq3v8L',
+  ],
+  'lti remove': ['drvs lti remove moodle'],
+  'lti show': ['drvs lti show redes'],
+  'lti sync': ['drvs lti sync redes'],
+  'lti unlink': ['drvs lti unlink redes'],
   'course quota': ['drvs course quota ana 60', 'drvs course quota ana off'],
   'assignment return': ['drvs assignment return redes tp1 ana notes.pdf --comment Passed'],
   'environment build': [

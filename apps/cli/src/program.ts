@@ -28,6 +28,7 @@ import { registerInventory } from './commands/inventory.js';
 import { registerJob } from './commands/job.js';
 import { registerLoan } from './commands/loan.js';
 import { registerLogin } from './commands/login.js';
+import { registerLti } from './commands/lti.js';
 import { registerMail } from './commands/mail.js';
 import { registerNode } from './commands/node.js';
 import { registerOperation } from './commands/operation.js';
@@ -84,6 +85,7 @@ export function buildProgram(shell: Shell): Command {
   registerUser(program, shell);
   registerGroup(program, shell);
   registerCourse(program, shell);
+  registerLti(program, shell);
   registerAssignment(program, shell);
   registerToken(program, shell);
   registerSession(program, shell);

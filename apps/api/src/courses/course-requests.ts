@@ -16,6 +16,7 @@ export const MIN_KEEP_SECONDS = 86_400;
 const MAX_NAME_LENGTH = 40;
 
 const MAX_COMMENT_LENGTH = 10_000;
+const MAX_SCORE = 10_000;
 
 const KeepSeconds = LeaseTerms.shape.keepSeconds
   .unwrap()
@@ -104,6 +105,17 @@ export const Feedback = z
       .max(MAX_COMMENT_LENGTH)
       .optional()
       .describe('Plain text. It replaces the earlier comment'),
+    mark: z
+      .strictObject({ score: z.number().min(0), outOf: z.number().positive().max(MAX_SCORE) })
+      .refine(({ score, outOf }) => score <= outOf, {
+        message: 'a score cannot be above the highest possible one',
+        path: ['score'],
+      })
+      .optional()
+      .describe(
+        'It replaces the earlier mark, and goes to the gradebook of a linked Moodle or Canvas course',
+      ),
+    removeMark: z.boolean().optional().describe('Removes the earlier mark'),
     files: NewHandOut.shape.files
       .optional()
       .describe('Small files; they are added to those returned earlier'),

@@ -70,7 +70,8 @@ export function membersOf(tx: Transaction, courseId: string, withStaff = false):
     SELECT u.id::text AS "userId", u.name AS "user", u.display_name AS "displayName", u.email,
       s.id::text AS "seatId", s.team, s.collection, d.name AS drvm, d.id::text AS "drvmId", d.state::text AS "drvmState",
       NOT u.disabled AND coalesce(u.expires_at > now(), true) AS "isActive",
-      CASE WHEN u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL THEN 'accepted'
+      CASE WHEN u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL
+          OR EXISTS (SELECT FROM lti_identity WHERE user_id = u.id) THEN 'accepted'
         WHEN l.expires_at IS NULL THEN 'none' WHEN l.expires_at > now() THEN 'pending' ELSE 'expired' END AS invitation,
       l.expires_at AS "invitationExpiresAt",
       -- A mail has the time of its transaction's start, which is before that of its link.
@@ -90,7 +91,8 @@ export async function courseViewOf(tx: Transaction, row: CourseRow): Promise<Cou
   const [counts] = await tx.$queryRaw<Pick<CourseView, 'people' | 'accepted' | 'drvms' | 'running'>[]>`
     SELECT * FROM (
       SELECT count(*)::int AS people,
-        count(*) FILTER (WHERE u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL)::int AS accepted
+        count(*) FILTER (WHERE u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL
+          OR EXISTS (SELECT FROM lti_identity WHERE user_id = u.id))::int AS accepted
       FROM course_member m JOIN app_user u ON u.id = m.user_id WHERE m.course_id = ${id}::uuid
     ) members, (
       SELECT count(*)::int AS drvms, count(*) FILTER (WHERE d.state IN ('running', 'degraded'))::int AS running

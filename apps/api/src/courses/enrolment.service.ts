@@ -22,7 +22,7 @@ import { createGroup, joinGroup } from '../identity/groups/groups.service.js';
 import { LinksService } from '../identity/links/links.service.js';
 import { findTenant } from '../identity/tenants/tenants.service.js';
 import { readRoster } from '../identity/users/roster-file.js';
-import { matchWithGuests } from '../identity/users/roster-match.js';
+import { matchWithGuests, type RosterMatch } from '../identity/users/roster-match.js';
 import type { Actor } from '../platform/access/actor.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
@@ -65,6 +65,14 @@ import {
 
 const NO_END =
   'the course has no end, so its DRVMs have no lease and are not stopped when idle; give it one with `drvs course extend`';
+
+/** A roster whose source has identified its people itself. */
+export interface KnownRoster {
+  /** Called while the course is locked. `leaving` has the ids of users to remove; nobody else is. */
+  read(tx: Transaction): Promise<{ entries: RosterMatch[]; leaving: string[] }>;
+  /** Called in the transaction that creates the accounts. */
+  record(tx: Transaction, rows: readonly PlannedRow[]): Promise<void>;
+}
 
 @Injectable()
 export class EnrolmentService {
@@ -131,6 +139,47 @@ export class EnrolmentService {
     );
   }
 
+  /** Applies a roster for the system, within the quota of the course's owner. It issues no invitations. */
+  async follow(
+    actor: Actor,
+    { id, ownerId, ...named }: CourseRow,
+    roster: KnownRoster,
+  ): Promise<PlannedRow[]> {
+    const { unrestricted: tx } = this.database;
+    const work = async (): Promise<PlannedRow[]> => {
+      const course = await findCourse(tx, id);
+      requireNotOver(course);
+      const { entries, leaving } = await roster.read(tx);
+      if (entries.length + leaving.length === 0) return [];
+      const teacher = ownerId && (await tx.courseQuota.findUnique({ where: { userId: ownerId } }));
+      const reserve = await roomFor(tx, actor, course.tenantId, drvmRequestOf(course));
+      const plan = planRoster(
+        await stateOf(tx, course, course),
+        entries,
+        teacher ? await withinCourseQuota(tx, teacher, reserve) : reserve,
+      );
+      const removed = plan.absent.filter(({ userId }) => leaving.includes(userId));
+      if (removed.length > 0 || plan.rows.some(({ place }) => place))
+        await this.#createDrvms(
+          actor,
+          await this.#enrol(actor, course, course, plan, removed, roster.record),
+          plan,
+        );
+      return plan.rows;
+    };
+    return this.#exclusively(named, ownerId, work);
+  }
+
+  /** Two imports of one teacher would each see the whole of the quota that is left. */
+  #exclusively<T>(
+    course: Pick<CourseRow, 'tenantId' | 'name'>,
+    teacherId: string | null | undefined,
+    work: () => Promise<T>,
+  ): Promise<T> {
+    const alone = (): Promise<T> => this.courses.exclusively(course, work);
+    return teacherId ? this.courses.exclusively(course, alone, `course-quota/${teacherId}`) : alone();
+  }
+
   async #import(
     actor: Actor,
     teacher: Teacher | null,
@@ -179,12 +228,7 @@ export class EnrolmentService {
         invitations,
       };
     };
-    if (dryRun) return work();
-    const alone = (): Promise<CourseImportView> => this.courses.exclusively({ tenantId, name }, work);
-    // Two imports of one teacher would each see the whole of the quota that is left.
-    return teacher
-      ? this.courses.exclusively({ tenantId, name }, alone, `course-quota/${teacher.userId}`)
-      : alone();
+    return dryRun ? work() : this.#exclusively({ tenantId, name }, teacher?.userId, work);
   }
 
   async #plan(
@@ -240,6 +284,7 @@ export class EnrolmentService {
     terms: CourseTerms,
     plan: RosterPlan,
     removed: RosterPlan['absent'],
+    record?: KnownRoster['record'],
   ): Promise<CourseRow> {
     const { tenantId, name } = terms;
     const placed = plan.rows.flatMap(({ entry, place }) => (place ? [{ entry, ...place }] : []));
@@ -262,6 +307,7 @@ export class EnrolmentService {
         ? await courseRepository.revise(tx, before.id, { groupId })
         : await courseRepository.create(tx, { ...terms, request, groupId });
       await userRepository.createInvited(tx, tenantId, users, course.id);
+      await record?.(tx, plan.rows);
       for (const { userId, role } of staff) await courseRepository.putStaff(tx, course.id, userId, role);
       if (!before && course.ownerId)
         await courseRepository.putStaff(tx, course.id, course.ownerId, 'teacher');

@@ -53,7 +53,7 @@ export class FeedbackController {
 
   @Put(FEEDBACK)
   @Endpoint({
-    summary: 'Return a comment and files to a student or team',
+    summary: 'Return a comment, a mark and files to a student or team',
     description:
       "`user` is a user name or id, or a folder; write user:NAME or folder:NAME if it is both. A student's files go to /home/feedback/ASSIGNMENT, and no linux DRVM is started for that. A team's are attached to the receipts of its authors.",
     response: FeedbackView,
@@ -65,10 +65,10 @@ export class FeedbackController {
     @Param('course') course: string,
     @Param('assignment') assignment: string,
     @Param('user') user: string,
-    @ParsedBody(Feedback) { comment, files }: Feedback,
+    @ParsedBody(Feedback) { files, ...written }: Feedback,
   ): Promise<FeedbackView> {
     return this.feedback.give(actor, course, assignment, user, async () => ({
-      comment,
+      ...written,
       files: decoded(files),
     }));
   }

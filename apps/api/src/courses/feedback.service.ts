@@ -6,6 +6,7 @@ import {
   type FeedbackView,
   MAX_HAND_OUT_BYTES,
   MAX_HAND_OUT_FILES,
+  type MarkView,
   msg,
   type ReceiptView,
 } from '@drvs/contracts';
@@ -34,6 +35,8 @@ type ReceiptRow = Omit<ReceiptView, 'dueAt' | 'feedback'> & { dueAt: Date; feedb
 export interface NewFeedback {
   /** Undefined keeps the earlier one. */
   comment?: string;
+  mark?: MarkView;
+  removeMark?: boolean;
   files: HandOutRequest['files'];
 }
 
@@ -120,7 +123,7 @@ export class FeedbackService {
         },
       );
     const userIds = seat.people.map(({ userId }) => userId);
-    const { comment, files } = await read();
+    const { comment, mark, removeMark, files } = await read();
     const where = { assignmentId: assignment.id, seatId: seat.id };
     const give = async (): Promise<FeedbackView> => {
       const before = storedFeedback(
@@ -128,6 +131,7 @@ export class FeedbackService {
       );
       const feedback: StoredFeedback = {
         comment: before?.comment ?? '',
+        mark: before?.mark,
         folder: feedbackFolderOf(assignment.name),
         returned: before?.returned ?? [],
         ...(before?.attached && { attached: before.attached }),
@@ -146,12 +150,14 @@ export class FeedbackService {
           ? this.#attach(assignment.id, feedback, files)
           : this.#deliver(seat.drvmId, feedback, files, save));
       feedback.comment = comment ?? feedback.comment;
+      feedback.mark = mark ?? (removeMark ? undefined : feedback.mark);
       await save();
       await this.audit.record(actor, 'assignment.feedback', `course/${course.name}`, course.tenantId, {
         assignment: assignment.name,
         folder: seat.folder,
         userIds,
         files: files.length,
+        mark: feedback.mark,
       });
       return feedbackViewOf(feedback)!;
     };

@@ -45,8 +45,8 @@ export class TeachingResolver {
     @Args('input', { type: () => FeedbackInput }) input: object,
   ): Promise<FeedbackView> {
     return this.feedback.give(actor, course, name, user, async () => {
-      const { comment, files } = Feedback.parse(withoutNulls(input));
-      return { comment, files: decoded(files) };
+      const { files, ...written } = Feedback.parse(withoutNulls(input));
+      return { ...written, files: decoded(files) };
     });
   }
 

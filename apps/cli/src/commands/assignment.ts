@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { AssignmentView } from '@drvs/contracts';
+import { AssignmentView, type MarkView } from '@drvs/contracts';
 import { Command } from 'commander';
 import { usage } from '../failure.js';
 import { formatInstant, parseEndTime } from '../quantities.js';
@@ -143,20 +143,26 @@ export function registerAssignment(program: Command, shell: Shell): void {
 
   command(
     'return',
-    "return a comment and files; a student's go to /home/feedback/ASSIGNMENT, and a team's to its receipts",
+    "return a comment, a mark and files; a student's go to /home/feedback/ASSIGNMENT, and a team's to its receipts",
   )
     .argument('<user>', "a user's name, or the folder of a team; user:NAME or folder:NAME if it is both")
     .argument('[files...]')
     .option('-m, --comment <text>', 'replaces the earlier comment')
+    .option(
+      '--mark <score/highest>',
+      'such as 7.5/10, or none; it also goes to a linked gradebook',
+      parseMark,
+    )
     .action(
       async (
         course: string,
         assignment: string,
         user: string,
         files: string[],
-        { comment }: { comment?: string },
+        { comment, mark }: { comment?: string; mark?: MarkChange },
       ) => {
-        if (files.length === 0 && comment === undefined) throw usage('give files or --comment');
+        if (files.length === 0 && comment === undefined && !mark)
+          throw usage('give files, --comment or --mark');
         const [route, to] = [
           '/courses/{course}/assignments/{assignment}/feedback/{user}',
           { course, assignment, user },
@@ -164,7 +170,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
         const batch = batchOf(files);
         if (files.length > 0) await shell.api.post(`${route}/files`, { ...to, bytes: () => batch });
         shell.result(
-          await shell.api.put(route, { ...to, body: { comment } }),
+          await shell.api.put(route, { ...to, body: { comment, ...mark } }),
           (feedback) =>
             `${user} has the feedback${feedback.files.length > 0 ? `, with ${feedback.files.length} files in ${feedback.folder}` : ''}${feedback.attachments.length > 0 ? `, with ${feedback.attachments.length} attached files` : ''}\n`,
         );
@@ -196,6 +202,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
             : feedback?.files.length
               ? feedback.folder
               : '-',
+        MARK: ({ feedback }) => (feedback?.mark ? `${feedback.mark.score}/${feedback.mark.outOf}` : '-'),
         COMMENT: ({ feedback }) => feedback?.comment ?? '',
       });
     });
@@ -207,4 +214,17 @@ export function registerAssignment(program: Command, shell: Shell): void {
       await shell.api.delete('/courses/{course}/assignments/{assignment}', { course, assignment });
       shell.result({ name: assignment }, () => `${assignment} deleted\n`);
     });
+}
+
+type MarkChange = { mark: MarkView } | { removeMark: true };
+
+function parseMark(text: string): MarkChange {
+  if (text === 'none') return { removeMark: true };
+  const match = /^(\d+(?:\.\d+)?)\/(\d+(?:\.\d+)?)$/.exec(text.replace(/,(\d\d?)\b/g, '.$1'));
+  if (!match)
+    throw usage(
+      `${text} is not a mark`,
+      'Give the score and the highest possible one, such as 7.5/10, or none.',
+    );
+  return { mark: { score: Number(match[1]), outOf: Number(match[2]) } };
 }

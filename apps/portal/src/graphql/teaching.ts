@@ -25,6 +25,10 @@ export const SubmissionsQuery = graphql(`
       feedback {
         at
         comment
+        mark {
+          score
+          outOf
+        }
         files
         attachments
       }
@@ -94,6 +98,10 @@ export const ReceiptsQuery = graphql(`
         at
         by
         comment
+        mark {
+          score
+          outOf
+        }
         folder
         files
         attachments

@@ -155,8 +155,15 @@ export const AssignmentView = z.object({
 });
 export type AssignmentView = z.infer<typeof AssignmentView>;
 
+export const MarkView = z.object({
+  score: z.number(),
+  outOf: z.number().describe('The highest possible score'),
+});
+export type MarkView = z.infer<typeof MarkView>;
+
 export const FeedbackView = z.object({
   comment: z.string(),
+  mark: MarkView.optional(),
   folder: z.string().describe('The folder of the DRVM that holds the returned files'),
   files: z.array(z.string()).describe('Their paths below that folder'),
   attachments: z

@@ -22,6 +22,7 @@ export * from './images.js';
 export * from './interactive.js';
 export * from './inventory.js';
 export * from './job-queues.js';
+export * from './lti.js';
 export * from './mail.js';
 export * from './nodes.js';
 export * from './operations.js';

@@ -51,6 +51,7 @@ export class RetentionService extends RecurringService {
     const older = (days: number) => ({ lt: before(days) });
     const dead = older(KEPT_DAYS.deadTokens);
     await unrestricted.session.deleteMany({ where: { expiresAt: older(0) } });
+    await unrestricted.ltiLaunch.deleteMany({ where: { expiresAt: older(0) } });
     await unrestricted.idempotencyKey.deleteMany({ where: { createdAt: older(KEPT_DAYS.idempotencyKeys) } });
     await unrestricted.enrolmentToken.deleteMany({ where: { expiresAt: dead } });
     await unrestricted.accountLink.deleteMany({ where: { expiresAt: dead } });

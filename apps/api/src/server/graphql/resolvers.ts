@@ -48,6 +48,7 @@ import { ProjectsResolver } from '../../jobs/projects/projects.resolver.js';
 import { JobQueueResolver } from '../../jobs/queue/job-queue.resolver.js';
 import { ReservationsResolver } from '../../jobs/reservations/reservations.resolver.js';
 import { ServicesResolver } from '../../jobs/services/services.resolver.js';
+import { LtiResolver } from '../../lti/lti.resolver.js';
 import { AlertsResolver } from '../../monitoring/alerts/alerts.resolver.js';
 import { ClusterMapResolver } from '../../monitoring/cluster-map/cluster-map.resolver.js';
 import { DiagnosisResolver } from '../../monitoring/diagnosis/diagnosis.resolver.js';
@@ -144,6 +145,7 @@ export const RESOLVERS = [
   DrvmContainersResolver,
   EnvironmentsResolver,
   CourseSetupResolver,
+  LtiResolver,
   PoolsResolver,
   DiagnosisResolver,
 ];

@@ -6,6 +6,8 @@ import { authorityContext, replacementAuthority } from '../../drvms/model/sealed
 import { drvmRepository } from '../../drvms/repositories/drvm.repository.js';
 import { totpContext } from '../../identity/auth/second-factor.js';
 import { NO_TOTP, userRepository } from '../../identity/auth/user.repository.js';
+import { ltiRepository } from '../../lti/lti.repository.js';
+import { newPlatformKey, platformKeyContext } from '../../lti/platform-key.js';
 import { webhookRepository } from '../../monitoring/webhooks/webhook.repository.js';
 import { webhookSecretContext } from '../../monitoring/webhooks/webhooks.service.js';
 import { newSecret } from '../../platform/access/secrets.js';
@@ -99,6 +101,13 @@ async function credentials(tx: Transaction): Promise<SealedValue[]> {
       sealed: totpSecret!,
       action: `${name} must set up two-factor authentication again`,
       replace: () => userRepository.setTotp(tx, id, NO_TOTP),
+    });
+  }
+  for (const { id, privateKey } of await tx.ltiPlatform.findMany()) {
+    values.push({
+      context: platformKeyContext(id),
+      sealed: privateKey,
+      replace: async (secrets) => ltiRepository.changePlatform(tx, id, await newPlatformKey(secrets, id)),
     });
   }
   for (const { key, value } of await tx.setting.findMany()) {

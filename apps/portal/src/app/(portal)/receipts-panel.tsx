@@ -13,6 +13,7 @@ import { contentOf } from './drvms/[name]/files/file-requests';
 
 /** What was collected from a student at each deadline, and what the teacher has returned. */
 export default function ReceiptsPanel({ receipts }: Pick<ReceiptsQuery, 'receipts'>): ReactNode {
+  const tFeedback = useTranslations('courses.feedback');
   const t = useTranslations('home.receipts');
   const moment = useMoment();
   return (
@@ -30,6 +31,7 @@ export default function ReceiptsPanel({ receipts }: Pick<ReceiptsQuery, 'receipt
                 '–'
               ) : (
                 <>
+                  {feedback.mark && <Text fw={600}>{tFeedback('mark', feedback.mark)}</Text>}
                   <Text size="sm" maw={560} style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>
                     {feedback.comment}
                   </Text>

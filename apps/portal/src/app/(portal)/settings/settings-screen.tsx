@@ -15,6 +15,7 @@ import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { type Setting, settingOf } from './kinds';
+import LtiPlatformsPanel from './lti-platforms-panel';
 
 const SettingDialog = dynamic(() => import('./setting-dialog'), { ssr: false });
 const MailTestDialog = dynamic(() => import('./mail-test'), { ssr: false });
@@ -90,6 +91,7 @@ export function SettingsScreen() {
           {group === 'mail' && <MailFailures />}
         </Section>
       ))}
+      <LtiPlatformsPanel />
       <Section title={t('watching')}>
         <List size="sm" spacing={4}>
           {ENDPOINTS.map((path) => (

@@ -112,6 +112,8 @@ export function SubmissionsDialog({
             returned: feedback?.at,
             comment: feedback?.comment,
             name: names[at],
+            score: feedback?.mark?.score.toString(),
+            outOf: feedback?.mark?.outOf.toString(),
           })),
         ),
       ),
@@ -130,6 +132,7 @@ export function SubmissionsDialog({
   if (marked)
     return (
       <FeedbackDialog
+        usualOutOf={submissions.find(({ feedback }) => feedback?.mark)?.feedback?.mark?.outOf}
         {...variables}
         submission={marked}
         onClose={() => {
@@ -174,6 +177,7 @@ export function SubmissionsDialog({
                 {isPending && <Tag color="blue">{t('pending')}</Tag>} {copy && <Collection {...copy} />}
               </td>
               <td>
+                {feedback?.mark && <Tag color="teal">{tFeedback('mark', feedback.mark)}</Tag>}
                 <Text size="sm" lineClamp={2} maw={220} style={{ overflowWrap: 'anywhere' }}>
                   {feedback && (feedback.comment || [...feedback.files, ...feedback.attachments].join(', '))}
                 </Text>

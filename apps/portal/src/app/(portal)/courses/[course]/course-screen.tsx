@@ -30,6 +30,7 @@ const CourseDialog = dynamic(() => import('./course-dialog'), { ssr: false });
 const HandOutsPanel = dynamic(() => import('./hand-outs-panel'), { ssr: false });
 
 const AssignmentsPanel = dynamic(() => import('./assignments-panel'), { ssr: false });
+const LtiPanel = dynamic(() => import('./lti-panel'), { ssr: false });
 const SoftwarePanel = dynamic(() => import('./software-panel'), { ssr: false });
 const StaffPanel = dynamic(() => import('./staff-panel'), { ssr: false });
 
@@ -122,6 +123,7 @@ export function CourseScreen({ reference }: { reference: string }) {
           onHandedOut={sent.refresh}
         />
       )}
+      {mayTeach && <LtiPanel course={course.id} mayUnlink={mayManage} />}
       {course.dvos === 'linux' && <SoftwarePanel course={course.id} mayTeach={mayTeach && isActive} />}
       {handOuts.length > 0 && (
         <HandOutsPanel course={course.id} handOuts={handOuts} mayManage={mayTeach} onChanged={sent.refresh} />
