@@ -197,6 +197,7 @@ describe('the permission matrix', () => {
         reservations.list reservations projectFolders.list projectFolders
         services.list services.show services.logs services.crontab services serviceLogs crontab`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
+        files.setMode setFileMode
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
         services.add services.control services.setCrontab addService controlService setCrontab
         guestExports.prepare guestExports.download
@@ -223,6 +224,7 @@ describe('the permission matrix', () => {
   const calls = [
     ...restCalls({
       'files.write': bytes,
+      'files.setMode': { path: '/a', mode: '664' },
       'attachment.input': bytes,
       'fileTree.write': encodeFrame({ entries: [] }, new Uint8Array()),
       'processes.start': { program: '/bin/true' },
@@ -332,6 +334,7 @@ describe('the permission matrix', () => {
           drvm: id,
           id,
           ...(/rename/.test(call.name) && { to: '/b' }),
+          ...(call.name === 'setFileMode' && { mode: '664' }),
           ...(/reassign/.test(call.name) && { action: 'retire' }),
           ...(/guest|service/i.test(call.name) && { action: 'restart' }),
         };
@@ -416,6 +419,7 @@ describe('the permission matrix', () => {
             drvm: id,
             id,
             ...(/rename/.test(call.name) && { to: '/b' }),
+            ...(call.name === 'setFileMode' && { mode: '664' }),
             ...(/reassign/.test(call.name) && { action: 'retire' }),
             ...(/guest|service/i.test(call.name) && { action: 'restart' }),
           };

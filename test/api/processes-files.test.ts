@@ -424,6 +424,12 @@ describe('files', () => {
     expect([...files.content].map(String)).toEqual(['/thesis,draft']);
   });
 
+  test('get a mode only in octal, and only where people have accounts', async () => {
+    const setMode = (mode) => rest('PUT', 'drvms/fisica/files/mode', { path: '/a', mode });
+    await expect(setMode('4755')).rejects.toMatchObject({ code: 'InvalidInput', field: 'mode' });
+    await expect(setMode('664')).rejects.toMatchObject({ code: 'StateConflict' });
+  });
+
   test('are listed, looked at, moved and removed, and errors say what is wrong', async () => {
     await rest('POST', 'drvms/fisica/files/directories', { path: '/data', parents: true });
     await put('/data/a', 'hello');

@@ -12,8 +12,25 @@ export const FileStat = z.object({
   modifiedAt: z.string(),
   /** Of a symbolic link. */
   target: z.string().optional(),
+  owner: z
+    .string()
+    .optional()
+    .describe('A name, or else a uid. Only in a running DRVM whose people have accounts'),
+  group: z.string().optional().describe('A name, or else a gid. Present with `owner`'),
+  isOwn: z.boolean().optional().describe('The caller may change its mode. Present with `owner`'),
+  isReadOnly: z
+    .boolean()
+    .optional()
+    .describe('Its mode forbids the caller to write. If false, its group or ACL may still forbid it'),
 });
 export type FileStat = z.infer<typeof FileStat>;
+
+export const ModeChange = z.object({
+  skipped: z
+    .int()
+    .describe('Entries below the directory that kept their modes: those of other people, and hard links'),
+});
+export type ModeChange = z.infer<typeof ModeChange>;
 
 export const FileMethods = {
   /** Writes the body at `offset`, making the file (and with `parents` its directories). `truncate` first. */
@@ -82,6 +99,13 @@ export const FileMethods = {
       draftOf: UploadTarget.optional(),
     }),
     result: z.object({}),
+  },
+  /** Only in a `linux` DRVM. */
+  'file.setMode': {
+    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    tags: ['activity'],
+    params: z.object({ path: z.string(), mode: z.int().min(0).max(0o777), recursive: z.boolean() }),
+    result: ModeChange,
   },
   'file.remove': {
     policy: { rights: 'file', retry: 'unsafe', route: 'primary' },

@@ -125,16 +125,22 @@ export const SubmitJob = z.object({
     .max(4_096)
     .optional()
     .describe('Of the script in the DRVM; only its name if `script` is given'),
+  directory: z
+    .string()
+    .max(4_096)
+    .startsWith('/', 'a path inside the DRVM begins with /')
+    .optional()
+    .describe('In which sbatch runs. Default: your home, or with `like` that of the earlier job'),
   options: Words.default([])
     .describe("sbatch's options, which override the script's directives")
     .meta({ example: ['--mem=1G'] }),
   args: Words.default([]).describe('For the script'),
   like: z
     .string()
-    .max(100)
+    .max(65_536)
     .optional()
     .describe(
-      'One of your earlier jobs, whose script, arguments, options, directory and environment are the defaults. An element of an array, such as 12_3, is submitted alone',
+      'One of your earlier jobs, whose script, arguments, options, directory and environment are the defaults. Elements of an array, such as 12_3 or 12_[3,7], are submitted without the others',
     ),
   requestKey: z.string().max(200).optional().describe('The same key twice submits one job'),
 });
@@ -143,6 +149,8 @@ export type SubmitJob = z.infer<typeof SubmitJob>;
 export const JobFilter = z.object({
   phase: z.enum(['active', 'ended']).optional(),
   user: z.string().max(255).optional(),
+  state: JobRow.shape.state.optional().describe('Only the jobs in this state'),
+  array: z.coerce.number().int().min(1).optional().describe('Only the elements of the array with this id'),
 });
 export type JobFilter = z.infer<typeof JobFilter>;
 
@@ -227,7 +235,7 @@ export const SavedJob = z.object({
 export type SavedJob = z.infer<typeof SavedJob>;
 
 const Submitted = SubmitJob.extend({ user: z.string(), personId: z.string().optional() });
-const OfJob = z.object({ job: z.string().max(4_096) });
+const OfJob = z.object({ job: z.string().max(65_536) });
 
 export const JobMethods = {
   ...JobHistoryMethods,

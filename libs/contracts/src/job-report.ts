@@ -22,6 +22,23 @@ export const JobSuggestion = z
   .describe('A better request for the same work. Null: the request was fitting, or the run does not tell');
 export type JobSuggestion = z.infer<typeof JobSuggestion>;
 
+export const JobArray = z
+  .object({
+    count: z.int().describe('All its elements, including those that are left only in the job history'),
+    states: z.array(
+      z.object({
+        state: z.string().describe('As in a job'),
+        count: z.int(),
+        indexes: z.string().meta({ example: '1-3,7' }),
+      }),
+    ),
+    hasForgottenFailure: z
+      .boolean()
+      .describe('An element that did not complete is left only in the job history, and is not in `states`'),
+  })
+  .describe('The elements of a job array, by state');
+export type JobArray = z.infer<typeof JobArray>;
+
 export const JobReport = z
   .object({
     directory: z.string().describe('In which it runs'),
@@ -52,6 +69,7 @@ export const JobReport = z
     cpuEfficiency: z.number().nullable().describe('Used CPU time as a share of the reserved, from 0 to 1'),
     memoryEfficiency: z.number().nullable().describe('Peak memory as a share of the reserved'),
     suggestion: JobSuggestion,
+    array: JobArray.optional().describe('Present if the request names a whole array, such as 12'),
   })
   .describe('Why a job waits, and how it has used its request');
 export type JobReport = z.infer<typeof JobReport>;

@@ -26,7 +26,7 @@ test('each method has the expected rights', () => {
       `application.launch application.start console.open job.submit job.submitLike port.connect process.start stream.open
       crontab.write service.add`,
     ),
-    file: names(`file.list file.makeDirectory file.read file.readTree file.remove file.rename file.stat
+    file: names(`file.list file.makeDirectory file.read file.readTree file.remove file.rename file.setMode file.stat
       file.write file.writeTree`),
     api: names(`account.limitDisk account.list account.listFolders account.reassign
       archive.beginExport archive.beginImport archive.checkImport archive.commitImport archive.endExport

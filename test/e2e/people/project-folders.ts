@@ -79,6 +79,25 @@ export function projectFolderTests() {
     ).toBe('3\noptics:660\n');
   });
 
+  test('the file API names owners, changes modes, and moves a private folder to the members', async () => {
+    const files = (user, method, what, body?) => rest(method, `drvms/lab/files${what}`, body, user);
+    const path = `${OPTICS}/paper`;
+    await sh('ana', 'mkdir -m 700 paper; echo draft >paper/text; (umask 077; echo key >paper/key)');
+    await files('ana', 'POST', '/rename', { from: '/home/ana/paper', to: path });
+    expect(await files('ana', 'PUT', '/mode', { path, mode: '750' })).toEqual({ skipped: 0 });
+    await eventuallyPrints('beto', `echo more >>${path}/text && echo done`, /^done\n$/);
+    expect((await files('beto', 'GET', `?list=true&path=${path}`)).items).toMatchObject([
+      { owner: 'ana', group: 'user', isOwn: false, isReadOnly: true },
+      { owner: 'ana', group: 'optics', isOwn: false, isReadOnly: false },
+    ]);
+    expect(await refusalOf('beto', 'PUT', 'drvms/lab/files/mode', { path, mode: '777' })).toContain(
+      'another user',
+    );
+    expect(await refusalOf('beto', 'GET', `drvms/lab/files/archive?checkAccess=true&path=${path}`)).toContain(
+      `${path}/key could not be read`,
+    );
+  });
+
   test('a job moves with a colleague’s file open there', async () => {
     const id = await submit(
       'beto',

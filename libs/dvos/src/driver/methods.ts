@@ -36,7 +36,8 @@ type Group<Names extends string> = {
 
 export type ProcessMethods =
   Group<`process.${'start' | 'list' | 'listEnded' | 'kill' | 'wait' | 'output' | 'acknowledge' | 'detach'}`>;
-export type FileMethods = Group<MethodWith<{ rights: 'file' }>>;
+export type FileMethods = Group<Exclude<MethodWith<{ rights: 'file' }>, 'file.setMode'>>;
+export type ModeMethods = Group<'file.setMode'>;
 export type ArchiveMethods = Group<`archive.${string}`>;
 export type PrimaryMethods = Group<'home.move'>;
 

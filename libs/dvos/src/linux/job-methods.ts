@@ -5,6 +5,7 @@ import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import { maySeePerson } from '../supervisor/people/visibility.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { scriptOf, submitJob, submitLike } from './job-submission.js';
+import { arraySummary } from './jobs/accounting/array-summary.js';
 import { totalChargesOf } from './jobs/accounting/budgets.js';
 import { jobReport } from './jobs/accounting/job-report.js';
 import { dailyUsageOf, type UsageMeter } from './jobs/accounting/usage-meter.js';
@@ -19,9 +20,9 @@ import { unknownJob } from './jobs/job-error.js';
 import type { Borrowing } from './jobs/loans/borrowing.js';
 import { roomsToLend } from './jobs/loans/loans.js';
 import { setDetail } from './jobs/records/job-detail.js';
-import { countOf, hasEnded, type Job } from './jobs/records/job-record.js';
+import { countOf, hasEnded, type Job, shownStateOf } from './jobs/records/job-record.js';
 import { jobRow } from './jobs/records/job-row.js';
-import type { Selection } from './jobs/records/job-table.js';
+import { namesWholeArray, type Selection } from './jobs/records/job-table.js';
 import { outputOf } from './jobs/running/job-output.js';
 import { tasksOf } from './jobs/running/job-tasks.js';
 import { unfitAfterDrain } from './jobs/scheduling/capacity.js';
@@ -55,20 +56,29 @@ export function jobMethods(
   return {
     ...historyMethods(jobs),
     'job.submit': async (params, { signal }) => jobRow(deps, { job: await submitJob(deps, params, signal) }),
-    'job.submitLike': async ({ like, ...params }, { signal }) =>
-      jobRow(deps, { job: await submitLike(deps, one(like, params).job, params, signal) }),
-    'job.list': ({ phase, user, before, limit, ...request }) =>
+    'job.submitLike': async (params, { signal }) =>
+      jobRow(deps, { job: await submitLike(deps, one(params.like, params).job, params, signal) }),
+    'job.list': ({ phase, user, state, array, before, limit, ...request }) =>
       (phase === 'active' ? table.active() : table.all())
         .filter(visibleTo(request))
         .filter(
           (job) => job.id < (before ?? Number.POSITIVE_INFINITY) && (phase !== 'ended' || hasEnded(job)),
         )
         .filter((job) => user === undefined || table.submissionOf(job).user === user)
+        .filter((job) => state === undefined || shownStateOf(job) === state)
+        .filter((job) => array === undefined || job.submission === array)
         .sort((a, b) => b.id - a.id)
         .slice(0, limit)
         .map((job) => jobRow(deps, { job })),
     'job.show': ({ job, ...request }) => jobRow(deps, one(job, request)),
-    'job.report': ({ job, ...request }) => jobReport(deps, one(job, request).job),
+    'job.report'({ job: name, ...request }) {
+      const { job } = one(name, request);
+      const submission = table.submissionOf(job);
+      const named = table.select(name).map((each) => each.job);
+      if (!submission.array || !namesWholeArray(name, job)) return jobReport(deps, job, named);
+      const isComplete = named.length >= submission.array.count;
+      return { ...jobReport(deps, job, isComplete ? named : []), array: arraySummary(submission, named) };
+    },
     'job.script'({ job, ...request }) {
       requireOwnJobs(deps, actorOf(request), 'job.script', [one(job, request)]);
       return scriptOf(deps, one(job, request).job, request.user);

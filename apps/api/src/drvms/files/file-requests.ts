@@ -14,6 +14,22 @@ export const Rename = z.object({
 });
 export type Rename = z.infer<typeof Rename>;
 
+export const SetMode = z.object({
+  path: Path,
+  mode: z
+    .string()
+    .regex(/^[0-7]{3}$/, 'three octal digits, for instance 664')
+    .describe('In octal. A directory keeps its setgid and sticky bits')
+    .meta({ example: '664' }),
+  recursive: z
+    .boolean()
+    .default(false)
+    .describe(
+      "Below a directory, your own entries get the group's and others' permissions of `mode`, but none that their owner lacks",
+    ),
+});
+export type SetMode = z.infer<typeof SetMode>;
+
 /** Its JSON fits into the body of a request. */
 export const MAX_EDITED_BYTES = 256 * 1024;
 export const SaveText = z.object({

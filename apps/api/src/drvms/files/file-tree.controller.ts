@@ -34,6 +34,7 @@ const ArchiveQuery = Root.extend({
     .stringbool()
     .default(false)
     .describe('Send nothing, but read all files: a problem then says why a download broke off'),
+  checkAccess: z.stringbool().default(false).describe('As `check`, but read only the first MiB of each file'),
 });
 const PageQuery = Root.extend({ after: RelativePath.optional() });
 
@@ -71,15 +72,16 @@ export class FileTreeController {
   async archive(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @ParsedQuery(ArchiveQuery) { path, check }: z.infer<typeof ArchiveQuery>,
+    @ParsedQuery(ArchiveQuery) { path, check, checkAccess }: z.infer<typeof ArchiveQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const name = posix.basename(posix.normalize(path)) || 'files';
     const entries = await this.trees.entries(actor, drvm, path, name, hangUpSignal(reply));
     if (check) await readThrough(entries);
+    else if (checkAccess) for await (const _ of entries);
     await reply
       .headers(attachmentHeaders(`${name}.zip`, ZIP))
-      .send(check ? Buffer.alloc(0) : zipStream(entries));
+      .send(check || checkAccess ? Buffer.alloc(0) : zipStream(entries));
   }
 
   @Put('tree')

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import { DrvsError, FileStat, ModeRule, msg, TextFileView } from '@drvs/contracts';
+import { DrvsError, FileStat, ModeChange, ModeRule, msg, TextFileView } from '@drvs/contracts';
 import { Delete, Get, type OnModuleInit, Param, Post, Put, Req, Res } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import { ApiConsumes } from '@nestjs/swagger';
@@ -13,7 +13,7 @@ import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
-import { MakeDirectory, Path, Rename, SaveText } from './file-requests.js';
+import { MakeDirectory, Path, Rename, SaveText, SetMode } from './file-requests.js';
 import { FilesService } from './files.service.js';
 import { TextFilesService } from './text-files.service.js';
 
@@ -186,6 +186,20 @@ export class FilesController implements OnModuleInit {
     @ParsedBody(Rename) request: Rename,
   ): Promise<FileStat> {
     return this.files.rename(actor, drvm, request);
+  }
+
+  @Put('mode')
+  @Endpoint({
+    summary: 'Change the mode of your file or directory, in a DRVM whose people have accounts',
+    response: ModeChange,
+    problems: PROBLEMS,
+  })
+  setMode(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @ParsedBody(SetMode) request: SetMode,
+  ): Promise<ModeChange> {
+    return this.files.setMode(actor, drvm, request);
   }
 
   @Delete()

@@ -1,4 +1,4 @@
-import { FileStat as FileStatView, TextFileView } from '@drvs/contracts';
+import { FileStat as FileStatView, ModeChange, TextFileView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -6,11 +6,12 @@ import { ParsedArgs } from '../../platform/graphql/arguments.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { Path, Rename, SaveText } from './file-requests.js';
+import { Path, Rename, SaveText, SetMode } from './file-requests.js';
 import { FilesService } from './files.service.js';
 import { TextFilesService } from './text-files.service.js';
 
 const FileStat = objectType('FileStat', FileStatView);
+const ModeChangeObject = objectType('ModeChange', ModeChange);
 const TextFile = objectType('TextFile', TextFileView);
 
 @Resolver()
@@ -75,6 +76,15 @@ export class FilesResolver {
     @ParsedArgs(Rename) request: z.infer<typeof Rename>,
   ): Promise<FileStatView> {
     return this.fileService.rename(actor, drvm, request);
+  }
+
+  @Mutation(() => ModeChangeObject, { description: 'As chmod, in a DRVM whose people have accounts' })
+  setFileMode(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @ParsedArgs(SetMode) request: z.infer<typeof SetMode>,
+  ): Promise<ModeChange> {
+    return this.fileService.setMode(actor, drvm, request);
   }
 
   @Mutation(() => String, { description: 'Returns the path that was removed' })

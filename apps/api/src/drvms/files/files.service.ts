@@ -4,6 +4,7 @@ import {
   capabilitiesOf,
   DrvsError,
   type FileStat,
+  type ModeChange,
   type ModeRule,
   msg,
   type UploadTarget,
@@ -19,10 +20,11 @@ import { peopleSettingsOf } from '../access/drvm-people.js';
 import { type DrvmRow, onDrvm } from '../model/drvm-view.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { PIECE_BYTES, readPieces } from './file-pieces.js';
-import type { Rename } from './file-requests.js';
+import type { Rename, SetMode } from './file-requests.js';
 import { type Chunks, WRITES_AT_ONCE, writePieces } from './write-pieces.js';
 
 const REPLACEMENT_TIMEOUT_MS = 3_600_000;
+const TREE_TIMEOUT_MS = 3_600_000;
 const GIB = 1_073_741_824;
 
 const NEW_FILE_MODE = 0o644;
@@ -184,6 +186,23 @@ export class FilesService {
       await this.primary.call(found, 'file.rename', { from, to, noReplace });
     });
     return (await this.primary.call(found, 'file.stat', { path: to })).result;
+  }
+
+  async setMode(actor: Actor, drvm: string, { path, mode, recursive }: SetMode): Promise<ModeChange> {
+    const found = await this.writable(actor, drvm);
+    if (!peopleSettingsOf(found.request).accounts)
+      throw new DrvsError('StateConflict', msg`the people of ${found.name} have no accounts of their own`, {
+        hint: 'They can all change every file. To set a mode, run chmod in the DRVM.',
+      });
+    const params = { path, mode: Number.parseInt(mode, 8), recursive };
+    const { result } = await this.audit.around(
+      actor,
+      'file.chmod',
+      onDrvm(found),
+      { path, mode, recursive },
+      () => this.primary.call(found, 'file.setMode', params, { timeoutMs: TREE_TIMEOUT_MS }),
+    );
+    return result;
   }
 
   /** `noReplace` closes the race after this check, but containers of release 0.5.0 ignore it. */

@@ -37,6 +37,8 @@ const JobReportObject = objectType('JobReport', JobReport, {
   samples: 'JobSample',
   moves: 'JobMove',
   suggestion: 'JobSuggestion',
+  array: 'JobArray',
+  states: 'JobArrayState',
 });
 const JobScriptObject = objectType('JobScript', JobScript);
 const JobUsageObject = objectType('JobUsage', JobUsage);

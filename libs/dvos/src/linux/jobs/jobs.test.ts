@@ -22,6 +22,7 @@ import { sshare } from '../slurm/sshare.js';
 import { parseIndexes } from './commands/ranges.js';
 import type { Job } from './records/job-record.js';
 import { JobTable } from './records/job-table.js';
+import { jobEnvironment } from './running/job-environment.js';
 import { tasksOf } from './running/job-tasks.js';
 
 const MEMORY_BYTES = 1_024 * 2 ** 20;
@@ -1156,6 +1157,77 @@ describe('memory', () => {
     exit(job, 0);
     await reaches(job, 'COMPLETED');
     expect(adviceFor(job).memoryMiB).toBe(352);
+  });
+});
+
+describe('an array', () => {
+  const call = (method, params) =>
+    primary.methods[method]({ user: 'ana', options: [], args: [], ...params }, new AbortController());
+  const element = (name) => primary.jobs.table.select(name)[0]?.job;
+  const start = async (name) => {
+    await until(() => element(name)?.indexes.length === 1);
+    await reaches(element(name), 'RUNNING');
+    return element(name);
+  };
+  const variablesOf = (job) => primary.jobs.table.submissionOf(job).array;
+  let hungry: Job;
+
+  beforeEach(async () => {
+    primary.system.parts.files.stat = async () => ({ kind: 'directory' });
+    const script = '#!/bin/sh\n#SBATCH --array=1-4%1 --mem=100\n';
+    await call('job.submit', { script, directory: '/home/work' });
+    for (const [name, code] of Object.entries({ '1_1': 0, '1_2': 1, '1_3': 137, '1_4': 1 })) {
+      const job = await start(name);
+      const usage = {
+        isRunning: true,
+        cpuMs: 0,
+        memoryBytes: 2 ** 20,
+        processes: 1,
+        memoryKills: +(code === 137),
+      };
+      applyReport(primary.system.parts, 0, { ...REPORT, tasks: [{ pid: headOf(job).pid, ...usage }] });
+      exit(job, code);
+      await until(() => job.endedAt !== undefined && !primary.jobs.isBusy(job));
+    }
+    hungry = element('1_3');
+  });
+
+  test('is summed up and listed by state, and only the element that lacked memory is told so', () => {
+    const reportOf = (job) => call('job.report', { job });
+    expect(reportOf('1').array.states.toSorted((a, b) => a.state.localeCompare(b.state))).toEqual([
+      { state: 'COMPLETED', count: 1, indexes: '1' },
+      { state: 'FAILED', count: 2, indexes: '2,4' },
+      { state: 'OUT_OF_MEMORY', count: 1, indexes: '3' },
+    ]);
+    expect(reportOf('1_2').array).toBeUndefined();
+    const names = ['1_1', '1_2', '1_3', '1_4', '1'];
+    expect(names.map((job) => reportOf(job).suggestion.memoryMiB)).toEqual([null, null, 200, null, 200]);
+    const listed = (filter) => call('job.list', { ...filter, before: null, limit: 9 }).map(({ id }) => id);
+    expect(listed({ array: 1, state: 'FAILED' }).sort()).toEqual(['1_2', '1_4']);
+    expect(listed({ array: 9 })).toEqual([]);
+  });
+
+  test('repeats some elements in its directory, with the bounds and the limit of the whole', async () => {
+    const { number } = await call('job.submitLike', { like: '1_[2,4]', options: ['--array=2,4'] });
+    const job = await start(`${number}_2`);
+    expect(variablesOf(job)).toMatchObject({ count: 2, maxRunning: 1, whole: { count: 4, min: 1, max: 4 } });
+    const { env } = await primary.jobs.table.payloads.read(number);
+    expect(env).toMatchObject({ SLURM_SUBMIT_DIR: '/home/work', PWD: '/home/work' });
+    const variables = jobEnvironment({ ...primary.system.parts, jobs: primary.jobs }, job);
+    expect(variables).toMatchObject({ SLURM_ARRAY_TASK_ID: '2', SLURM_ARRAY_TASK_COUNT: '4' });
+  });
+
+  test('repeats only the element that its own number names', async () => {
+    expect((await call('job.submitLike', { like: String(hungry.id) })).id).toMatch(/^\d+_3$/);
+  });
+
+  test('keeps no bounds for other indexes, and takes ~ for the home', async () => {
+    const { id, number } = await call('job.submitLike', {
+      like: '1_3',
+      options: ['--array=7', '--chdir=~/proj'],
+    });
+    expect(variablesOf(element(id)).whole).toBeUndefined();
+    expect(call('job.report', { job: String(number) }).directory).toBe('/home/proj');
   });
 });
 

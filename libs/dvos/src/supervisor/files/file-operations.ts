@@ -13,6 +13,9 @@ const MAX_LISTING_BYTES = 4 * 1_048_576 - 65_536;
 /** The latest time that has a four-digit year. */
 const MAX_TIME_MS = 253_402_300_799_999;
 
+/** With the ids on the host, for a person's listing. The primary replaces them with names. */
+export type HostFileStat = FileStat & { hostIds?: { uid: number; gid: number } };
+
 /** Guests set times freely. */
 export const modifiedMsOf = ({ mtimeNs }: BigIntStats): number =>
   Math.min(Math.max(Number(mtimeNs / 1_000n) / 1_000, 0), MAX_TIME_MS);
@@ -65,7 +68,7 @@ export async function stat(home: HomeFolder, path: string, ofLink = false): Prom
       ? await Lookup.of(home, path, 'read', { follow: true }).catch(unlessDangling)
       : null;
   const { directory, name, existing } = target?.stats ? target : link;
-  return await describe(directory, name, existing, path);
+  return await describe(home, directory, name, existing, path);
 }
 
 function unlessDangling(error: unknown): null {
@@ -77,14 +80,14 @@ export async function list(home: HomeFolder, path: string): Promise<FileStat[]> 
   if (isTop(path)) return [await stat(home, `/${HOME}`)];
   await using found = await Lookup.of(home, path, 'read', { follow: true });
   if (!found.existing.isDirectory())
-    return [await describe(found.directory, found.name, found.existing, path)];
+    return [await describe(home, found.directory, found.name, found.existing, path)];
   await using directory = await found.directory.enter(found.name, 'read');
   const prefix = path.replace(/\/+$/, '');
   const names = await directory.names();
   const listing = new Listing(path, names.length);
   for (const name of names) {
     const stats = await directory.stat(name);
-    if (stats !== null) listing.add(await describe(directory, name, stats, `${prefix}/${name}`));
+    if (stats !== null) listing.add(await describe(home, directory, name, stats, `${prefix}/${name}`));
   }
   return listing.entries;
 }
@@ -166,11 +169,12 @@ export async function removeEntry(found: Lookup): Promise<boolean> {
 }
 
 async function describe(
+  home: HomeFolder,
   directory: Directory,
   name: string,
   stats: BigIntStats,
   path: string,
-): Promise<FileStat> {
+): Promise<HostFileStat> {
   const target = stats.isSymbolicLink() && (await directory.target(name).catch(unless('ENOENT', 'EINVAL')));
   return {
     path,
@@ -179,6 +183,7 @@ async function describe(
     mode: modeOf(stats),
     modifiedAt: new Date(modifiedMsOf(stats)).toISOString(),
     ...(target ? { target } : {}),
+    ...(home.isAsPerson && { hostIds: { uid: Number(stats.uid), gid: Number(stats.gid) } }),
   };
 }
 

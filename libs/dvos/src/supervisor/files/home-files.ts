@@ -2,8 +2,9 @@
 
 import { constants } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
+import { posix } from 'node:path';
 import { DrvsError, msg, RpcContext, withBody } from '@drvs/contracts';
-import { FileMethods } from '../../driver/methods.js';
+import { FileMethods, ModeMethods } from '../../driver/methods.js';
 import { actingAs, HostIds } from './acting-as.js';
 import { fileError } from './file-errors.js';
 import { list, makeDirectory, readFile, removeEntry, rename, stat, writeFile } from './file-operations.js';
@@ -11,6 +12,7 @@ import { HomeFolder, Lookup } from './lookup.js';
 import { type WriteBatch, writeInBatch } from './piece-batches.js';
 import { PoolAccess } from './pool-access.js';
 import { removeTree } from './remove-tree.js';
+import { setMode } from './set-mode.js';
 import { readTree, writeTree } from './tree-batches.js';
 
 /** Adds the body to a regular file that exists. */
@@ -25,9 +27,10 @@ export interface HomeRequest {
   homeGiB: number;
 }
 
-export type HomeFileMethods = FileMethods & {
-  [APPEND]: (params: { path: string }, context: RpcContext) => Promise<object>;
-};
+export type HomeFileMethods = FileMethods &
+  ModeMethods & {
+    [APPEND]: (params: { path: string }, context: RpcContext) => Promise<object>;
+  };
 
 /** @param ids those of a person, for a process of root */
 export function homeFileMethods(home: HomeFolder, access: PoolAccess, ids?: HostIds): HomeFileMethods {
@@ -68,7 +71,11 @@ export function homeFileMethods(home: HomeFolder, access: PoolAccess, ids?: Host
       return withBody(result, bytes);
     },
     async 'file.readTree'({ path, after, changedAfterMs }) {
-      const { page, contents } = await on(path, 'read', () => readTree(home, path, after, changedAfterMs));
+      const { page, contents } = await on(path, 'read', () =>
+        readTree(home, path, after, changedAfterMs, (error, below) =>
+          fileError(error, access.pool, posix.join(path, below), 'read'),
+        ),
+      );
       return withBody(page, contents);
     },
     'file.writeTree'({ path, entries }, { body }) {
@@ -82,6 +89,13 @@ export function homeFileMethods(home: HomeFolder, access: PoolAccess, ids?: Host
       on(path, 'created', () => makeDirectory(home, path, parents)).then(done),
     'file.rename': ({ from, to, noReplace }) =>
       on(`${from} → ${to}`, 'renamed', () => rename(home, from, to, noReplace)).then(done),
+    'file.setMode': (params) =>
+      setMode(
+        home,
+        params,
+        (work) => on(params.path, 'changed', work),
+        (held) => access.cleanUp(async () => held[Symbol.asyncDispose]()),
+      ),
     'file.remove': ({ path, recursive }) => remove(path, recursive).then(done),
     [APPEND]: ({ path }, { body }) => on(path, 'written', () => append(home, path, body)).then(done),
   };

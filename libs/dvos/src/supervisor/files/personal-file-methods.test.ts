@@ -180,6 +180,34 @@ describeAsRoot('Writing as a person', () => {
       );
     });
 
+    test('opens their folder to a colleague, but no file of others and none that a link leads to', async () => {
+      using lab = new PersonalDrvm().layOut();
+      lab.sh(
+        ANA,
+        `umask 077; touch ana/key ana/twin; mkdir -p shared/d/sub; cd shared/d
+        touch sub/data raw run; chmod 400 raw; chmod 700 run; ln -s ../../ana/key link; ln ../../ana/twin twin`,
+      );
+      lab.asRoot(`install -m 644 -o ${BETO.uid} /dev/null shared/d/his`);
+      const params = { path: '/home/shared/d', mode: 0o775, recursive: true };
+      await expect(lab.call(BETO, 'file.setMode', params)).rejects.toMatchObject(DENIED);
+      expect((await lab.call(ANA, 'file.setMode', params)).result).toEqual({ skipped: 2 });
+      expect(lab.asRoot('cd shared/d; stat -L --printf "%n %a, " . * sub/*')).toBe(
+        '. 2775, his 644, link 600, raw 444, run 775, sub 2775, twin 600, sub/data 664, ',
+      );
+      for (const name of ['new', 'sub/data'])
+        await lab.upload(BETO, { path: `/home/shared/d/${name}` }, 'his');
+      const { result } = await lab.call(BETO, 'file.stat', { path: '/home/shared/d/sub/data' });
+      expect(result).toMatchObject({ size: 3, hostIds: { uid: ANA.uid, gid: GROUP } });
+    });
+
+    test('names the folder below a tree that they cannot read', async () => {
+      using lab = new PersonalDrvm().layOut();
+      lab.sh(BETO, 'mkdir -p shared/d/private; chmod 700 shared/d/private');
+      await expect(lab.call(ANA, 'file.readTree', { path: '/home/shared', after: null })).rejects.toThrow(
+        '/home/shared/d/private/ could not be read',
+      );
+    });
+
     test('does not remove the contents of their write-protected folder', async () => {
       using lab = new PersonalDrvm().layOut();
       lab.sh(ANA, 'mkdir ana/raw; touch ana/raw/f; chmod 555 ana/raw');

@@ -21,7 +21,7 @@ import {
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { CallAgent } from '../../driver/container.js';
-import type { ArchiveMethods, FileMethods } from '../../driver/methods.js';
+import type { ArchiveMethods, FileMethods, ModeMethods } from '../../driver/methods.js';
 import type { ProjectGroups } from '../people/project-groups.js';
 import { Directory, readAt, systemError, unless } from './directory.js';
 import { FileCalls } from './file-calls.js';
@@ -329,7 +329,7 @@ export class PoolFiles {
    * @param uid of a person; undefined for the shared account
    * @param isOverride a manager acts as that person, and does not get the groups of their projects
    */
-  methodsAs(uid: number | undefined, isOverride = false): FileMethods {
+  methodsAs(uid: number | undefined, isOverride = false): FileMethods & ModeMethods {
     const payerOf = (path: string): number | undefined => uid && (this.groups?.payerOf(uid, path) ?? uid);
     const counted =
       <P, R>(method: (files: HomeFileMethods) => (params: P, context: RpcContext) => R) =>
@@ -349,6 +349,7 @@ export class PoolFiles {
       'file.list': counted((files) => files['file.list']),
       'file.makeDirectory': counted((files) => files['file.makeDirectory']),
       'file.rename': counted((files) => files['file.rename']),
+      'file.setMode': counted((files) => files['file.setMode']),
       'file.remove': async (params, context) => {
         await this.#filesOf(uid, isOverride)['file.remove'](params, context);
         if (this.#usage.trouble !== null || this.#usage.isOverLimit(payerOf(params.path)))

@@ -16,17 +16,21 @@ import { type Directory, DirectoryStack, modeOf, readAt, systemError, unless, wr
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { type HomeFolder, Lookup } from './lookup.js';
 
+type Explain = (error: unknown, path: string) => unknown;
+
+/** @param explain turns the host's error about a directory below `root` into the user's */
 export async function readTree(
   home: HomeFolder,
   root: string,
   after: string | null,
   changedAfterMs?: number,
+  explain: Explain = (error) => error,
 ): Promise<{ page: TreePage & { changed?: string[] }; contents: Uint8Array }> {
   await using found = await Lookup.of(home, root, 'read', { follow: true });
   await using directory = await found.directory.enter(found.name, 'read');
   const batch = new TreeBatchBuilder();
   const watch = changedAfterMs === undefined ? undefined : { afterMs: changedAfterMs, changed: [] };
-  await fill(batch, directory, '', after?.split('/') ?? [], watch);
+  await fill(batch, directory, '', after?.split('/') ?? [], explain, watch);
   const { entries, isFull, contents } = batch;
   return {
     page: { entries, next: isFull ? entries.at(-1)!.path : null, changed: watch?.changed },
@@ -39,9 +43,11 @@ async function fill(
   directory: Directory,
   prefix: string,
   [resumeAt = '', ...resumeBelow]: readonly string[],
+  explain: Explain,
   watch?: { afterMs: number; changed: string[] },
 ): Promise<void> {
-  for (const name of await directory.names()) {
+  const names = await directory.names().catch((error: unknown) => Promise.reject(explain(error, prefix)));
+  for (const name of names) {
     if (batch.isFull) return;
     const stats = name < resumeAt ? null : await directory.stat(name);
     if (stats === null) continue;
@@ -61,7 +67,7 @@ async function fill(
     }
     if (kind !== 'directory' || batch.isFull) continue;
     await using below = await directory.enter(name, 'read').catch(unless('ENOENT', 'ENOTDIR'));
-    if (below) await fill(batch, below, `${path}/`, name === resumeAt ? resumeBelow : [], watch);
+    if (below) await fill(batch, below, `${path}/`, name === resumeAt ? resumeBelow : [], explain, watch);
   }
 }
 

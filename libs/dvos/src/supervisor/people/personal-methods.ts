@@ -16,13 +16,16 @@ import {
   SHARED_FOLDER,
   TASK_UID,
   UploadTarget,
+  Viewer,
 } from '@drvs/contracts';
 import { askerOf } from '../../driver/methods.js';
 import { PERMISSION_DENIED } from '../files/file-errors.js';
+import type { HostFileStat } from '../files/file-operations.js';
 import { Parts } from '../primary/parts.js';
 import { Task } from '../primary/task.js';
 import { PrimaryMethods } from '../primary/task-system.js';
 import { TaskTable } from '../primary/task-table.js';
+import { ownerNamer } from './file-owners.js';
 import { workOfTask } from './rights.js';
 
 interface AnyParams {
@@ -38,7 +41,7 @@ interface AnyParams {
   isPublic?: boolean;
 }
 type Handler = (params: AnyParams, context: RpcContext) => unknown;
-type Deps = Parts<'people' | 'table' | 'nodes' | 'files'>;
+type Deps = Parts<'people' | 'table' | 'nodes' | 'files' | 'spec'>;
 /** Without a uid, they have no account. */
 interface Person {
   name: string;
@@ -102,7 +105,7 @@ async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> 
     ...(account ?? { name: people.nameOf(asker) }),
     manages: asker.access === 'manage',
   };
-  if (rule === 'file') return serveFile(deps, person, call);
+  if (rule === 'file') return serveFile(deps, person, people.viewerOf(asker), call);
   const require = (task: Task): void =>
     people.rights.require(person, params.action ?? method, workOfTask(task.record));
   const pid = params.pid ?? params.target?.pid;
@@ -131,8 +134,9 @@ const asPrivate = ({ mode, draftOf, ...params }: AnyParams): AnyParams => ({
 
 /** Within the home of another person, a manager acts as that person. So no link there leads to more than its owner may open. */
 async function serveFile(
-  { people, files }: Deps,
+  { people, files, spec }: Deps,
   person: Person,
+  viewer: Viewer,
   { method, params, context }: Call,
 ): Promise<unknown> {
   const path = posix.resolve('/', params.path ?? params.from ?? '');
@@ -140,12 +144,16 @@ async function serveFile(
   const owner = top === 'home' && person.manages ? people.table!.named(name) : undefined;
   people.rights.require(person, method, { owner, subject: homeOf(owner) });
   const isUpload = posix.dirname(path) === capabilitiesOf('linux').uploadFolder;
-  const methods = files.methodsAs(
-    owner?.uid ?? person.uid ?? NOBODY_UID,
-    owner !== undefined && owner.uid !== person.uid,
-  ) as unknown as Record<string, Handler>;
+  const uid = owner?.uid ?? person.uid ?? NOBODY_UID;
+  const methods = files.methodsAs(uid, owner !== undefined && owner.uid !== person.uid) as unknown as Record<
+    string,
+    Handler
+  >;
   try {
-    return await methods[method]!(isUpload ? asPrivate(params) : params, context);
+    const reply = await methods[method]!(isUpload ? asPrivate(params) : params, context);
+    if (method !== 'file.list' && method !== 'file.stat') return reply;
+    const withOwner = ownerNamer(people, spec().linux!, viewer, uid);
+    return Array.isArray(reply) ? reply.map(withOwner) : withOwner(reply as HostFileStat);
   } catch (error) {
     const { code, texts, details } = DrvsError.from(error);
     const isRefusedRemoval =

@@ -14,6 +14,7 @@ export const molMethods = (
     | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task' | 'account'}.${string}`
     | `process.${'authorize' | 'readOutput' | 'importOutput' | 'deleteOutput'}`
     | `${'crontab' | 'service'}.${string}`
+    | 'file.setMode'
     | 'pool.usage'
     | 'system.suspend'
   >

@@ -14,7 +14,8 @@ const MAX_TERMS_SHOWN = 20;
 
 type ReportDeps = CapacityDeps & JobDeps<'spec'> & { scheduling: Pick<Scheduling, 'recentState'> };
 
-export function jobReport(deps: ReportDeps, job: Job): JobReport {
+/** @param named the jobs that the request names: `job` alone, or elements of its array. Empty if some are forgotten */
+export function jobReport(deps: ReportDeps, job: Job, named: readonly Job[]): JobReport {
   const submission = deps.jobs.table.submissionOf(job);
   const { run } = job;
   const size = sizeOf(job, submission);
@@ -37,7 +38,7 @@ export function jobReport(deps: ReportDeps, job: Job): JobReport {
     })),
     cpuEfficiency: share(run?.cpuMs ?? 0, elapsedMsOf(job) * reservedCpus),
     memoryEfficiency: share((run?.peakBytes ?? 0) / MIB, size.memoryMiB),
-    suggestion: suggestionFor(deps, job, reservedCpus / size.cpus),
+    suggestion: suggestionFor(deps, job, named, reservedCpus / size.cpus),
   };
 }
 
@@ -79,13 +80,11 @@ function waitOf({ nodes, running, waiting, usage, tree }: QueueState, job: Job):
   };
 }
 
-/** An array is submitted again as a whole, so its largest element decides. */
-function suggestionFor(deps: ReportDeps, job: Job, cpuShare: number): JobSuggestion {
+/** The named elements of an array are submitted again together, so the largest of them decides. */
+function suggestionFor(deps: ReportDeps, job: Job, members: readonly Job[], cpuShare: number): JobSuggestion {
   const { table } = deps.jobs;
   const submission = table.submissionOf(job);
-  const members = table.membersOf(job.submission);
-  const isKnown = members.length >= (submission.array?.count ?? 1) && members.every(hasEnded);
-  if (!job.run || !isKnown || submission.isSavedAtLimit) return NO_SUGGESTION;
+  if (members.length === 0 || !members.every(hasEnded) || submission.isSavedAtLimit) return NO_SUGGESTION;
   const size = sizeOf(job, submission);
   const runs = members.map((member) => {
     const elapsedSeconds = elapsedMsOf(member) / 1_000;

@@ -16,6 +16,8 @@ import { z } from 'zod';
 import { type DetailCode, JobDetail, setDetail, withDetailCode } from './job-detail.js';
 import { StoredSaveReason, withSaveCause } from './save-reason.js';
 
+const ArrayBounds = z.object({ count: z.int(), min: z.int(), max: z.int(), step: z.int() });
+
 /** What one `sbatch` has asked for. The jobs of an array share it. */
 export const Submission = z.object({
   /** That of its first job record. */
@@ -61,7 +63,12 @@ export const Submission = z.object({
   isSavedAtLimit: z.boolean().optional(),
   endsOnFailedDependency: z.boolean().optional(),
   array: z
-    .object({ count: z.int(), min: z.int(), max: z.int(), step: z.int(), maxRunning: z.int().optional() })
+    .object({
+      ...ArrayBounds.shape,
+      maxRunning: z.int().optional(),
+      /** The earlier array of which this one repeats some elements. Its scripts see these bounds. */
+      whole: ArrayBounds.optional(),
+    })
     .optional(),
   /** The names of the software environments that were activated in its submitter's shell. */
   activated: z.array(z.string()).optional(),

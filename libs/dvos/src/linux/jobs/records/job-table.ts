@@ -45,6 +45,12 @@ export function parseJobName(name: string): JobName {
   return { id: Number(id), indexes };
 }
 
+/** @param name selects `job`. An element has a number of its own, which differs from that of its array. */
+export function namesWholeArray(name: string, job: Job): boolean {
+  const { id, indexes } = parseJobName(name);
+  return id === job.submission && indexes === undefined;
+}
+
 export class JobTable {
   readonly payloads: JobPayloads;
   readonly outbox: HistoryOutbox;

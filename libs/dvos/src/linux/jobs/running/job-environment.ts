@@ -37,7 +37,8 @@ export function jobEnvironment(
   stated?: Readonly<Record<string, string>>,
 ): Record<string, string> {
   const submission = jobs.table.submissionOf(job);
-  const { array, request, account, owner } = submission;
+  const { request, account, owner } = submission;
+  const array = submission.array?.whole ?? submission.array;
   const { parts, key, startedAt } = job.run!;
   const startSeconds = Math.floor(startedAt / 1_000);
   const hosts = formatHosts(parts.map(hostOf));
