@@ -104,7 +104,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await dialog.getByRole('textbox', { name: 'Memory' }).fill('64M');
         await dialog.getByRole('button', { name: 'Submit' }).click();
         await page.getByRole('row', { name: /1_\[3-9\].*not enough is free.*expected/ }).waitFor();
-        await page.getByRole('row', { name: '1_[3-9]' }).getByRole('link').click();
+        await page.getByRole('row', { name: '1_[3-9]' }).getByRole('link', { name: '<i>sweep</i>' }).click();
         await page.getByText('No waiting job has a higher priority.').waitFor();
         await keepScreenshot(page, 'linux-job-waits');
         await page.goBack();

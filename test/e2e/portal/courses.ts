@@ -124,7 +124,10 @@ export function courseTests() {
     await keepScreenshot(hers, 'student-started-light-es');
     await card.getByRole('link', { name: 'Archivos' }).click();
     await button(hers, 'tp1').click();
-    expect(String(await downloaded(hers.getByRole('link', { name: 'resultado.txt' })))).toBe('a\nb\nc\n');
+    await hers.getByRole('link', { name: 'resultado.txt' }).click();
+    expect(String(await downloaded(hers.getByRole('dialog').getByRole('link', { name: 'Descargar' })))).toBe(
+      'a\nb\nc\n',
+    );
 
     // The administrator collects all, and sees whose work is missing.
     await button(page, 'Recoger').click();

@@ -150,7 +150,9 @@ export function programTests() {
     expect(await axeViolations(page)).toEqual([]);
     await keepScreenshot(page, 'files-light-en');
     const textOf = async () => {
-      const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
+      await page.getByRole('button', { name: 'Actions for notas.txt' }).click();
+      const item = page.getByRole('menuitem', { name: 'Download' });
+      const [download] = await Promise.all([page.waitForEvent('download'), item.click()]);
       return readFile(await download.path(), 'utf8');
     };
     expect(await textOf()).toBe('primero\n');

@@ -57,13 +57,13 @@ export function resultTests() {
       ['plot.svg', 90],
       ['dot.png', 1],
     ] as const) {
-      await page.getByRole('button', { name: `View ${name}` }).click();
+      await page.getByRole('link', { name }).click();
       expect(await widthOf(dialog.getByRole('img', { name }))).toBe(width);
       await dialog.getByRole('button', { name: 'Close' }).click();
     }
     expect(await page.evaluate('window.hasRun')).toBeUndefined();
 
-    await page.getByRole('button', { name: 'View notas.txt' }).click();
+    await page.getByRole('link', { name: 'notas.txt' }).click();
     await dialog.getByRole('textbox').fill('mine\n');
     await page.keyboard.press('Escape');
     await page.getByRole('button', { name: 'Keep editing' }).click();

@@ -7,6 +7,31 @@ export const FilesQuery = graphql(`
       kind
       size
       modifiedAt
+      mode
+      target
+      owner
+      group
+      isOwn
+      isReadOnly
+    }
+  }
+`);
+
+export const FileQuery = graphql(`
+  query File($drvm: ID!, $path: String!) {
+    file(drvm: $drvm, path: $path) {
+      kind
+      owner
+      isOwn
+      isReadOnly
+    }
+  }
+`);
+
+export const SetFileModeMutation = graphql(`
+  mutation SetFileMode($drvm: ID!, $path: String!, $mode: String!, $recursive: Boolean!) {
+    setFileMode(drvm: $drvm, path: $path, mode: $mode, recursive: $recursive) {
+      skipped
     }
   }
 `);

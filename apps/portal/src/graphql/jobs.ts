@@ -1,8 +1,8 @@
 import { graphql } from './document';
 
 export const JobsQuery = graphql(`
-  query Jobs($drvm: ID!, $first: Int!, $filter: JobFilter) {
-    jobs(drvm: $drvm, first: $first, filter: $filter) {
+  query Jobs($drvm: ID!, $first: Int!, $after: String, $filter: JobFilter, $hasUsage: Boolean! = true) {
+    jobs(drvm: $drvm, first: $first, after: $after, filter: $filter) {
       nodes {
         id
         number
@@ -22,9 +22,10 @@ export const JobsQuery = graphql(`
       }
       pageInfo {
         hasNextPage
+        endCursor
       }
     }
-    jobUsage(drvm: $drvm) {
+    jobUsage(drvm: $drvm) @include(if: $hasUsage) {
       month
       user
       runs
@@ -115,6 +116,15 @@ export const JobQuery = graphql(`
       }
       cpuEfficiency
       memoryEfficiency
+      array {
+        count
+        states {
+          state
+          count
+          indexes
+        }
+        hasForgottenFailure
+      }
       suggestion {
         cpus
         memoryMiB

@@ -57,7 +57,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
     {
       label: t('files'),
       path: '/files',
-      query: kind?.logins ? '' : '&path=/home',
+      query: kind && !kind.logins ? '&path=/home' : '',
       isOffered: isUsable || kind?.pooledFiles,
     },
     { label: t('run'), path: '', query: '&run=1', isOffered: isUsable && mayUse },

@@ -24,6 +24,8 @@ interface Props {
   drvm: string;
   path: string;
   mayChange: boolean;
+  /** Why the file's mode does not let the viewer save it. */
+  readOnly?: string;
   onClose: () => void;
 }
 
@@ -90,6 +92,7 @@ function Editor({
   drvm,
   path,
   mayChange,
+  readOnly,
   file,
   onReload,
   onClose,
@@ -101,7 +104,7 @@ function Editor({
   const [{ error, fetching }, saveText] = useMutation(SaveTextFileMutation);
   const name = nameOf(path);
   const isChanged = text !== saved.text;
-  const isEditable = mayChange && !!saved.version && restore !== null;
+  const isEditable = mayChange && !readOnly && !!saved.version && restore !== null;
   const isStale = error !== undefined && toApiError(error).code === 'StaleGeneration';
 
   const save = async () => {
@@ -114,6 +117,7 @@ function Editor({
     if (file.encoding === 'binary') return t('binary');
     if (file.isTruncated) return t('truncated');
     if (!mayChange || isEditable) return null;
+    if (readOnly) return readOnly;
     if (file.encoding !== 'utf-8') return t('otherEncoding', { encoding: file.encoding });
     return t(restore ? 'notEditable' : 'mixedLineEnds');
   };

@@ -1,8 +1,8 @@
 import { CombinedError } from '@urql/core';
 import { BASE_PATH } from '@/graphql/addresses';
 import { requestHeaders } from '@/graphql/connection';
-import { within } from './paths';
-import type { UploadPart } from './upload-parts';
+import { nameOf, parentOf, within } from './paths';
+import { batchBody, type UploadPart } from './upload-parts';
 
 /**
  * Bytes, and changes of names, go over REST: GraphQL carries no files. Every call gives why it failed, as questions in GraphQL
@@ -17,6 +17,24 @@ const addressOf = (drvm: string, what: string, query: Record<string, string> = {
 export const contentOf = (drvm: string, path: string): string => addressOf(drvm, '/content', { path });
 
 export const archiveOf = (drvm: string, path: string): string => addressOf(drvm, '/archive', { path });
+
+/** Unlike navigating, it leaves this page in place when the response is an error. */
+export const download = (href: string): void =>
+  Object.assign(document.createElement('a'), { href, download: '' }).click();
+
+/** A browser does not say why a download broke off, so the folder is first checked for parts that cannot be read. */
+export async function downloadFolder(drvm: string, path: string): Outcome {
+  const error = await ask('GET', addressOf(drvm, '/archive', { path, checkAccess: 'true' }));
+  if (!error) download(archiveOf(drvm, path));
+  return error;
+}
+
+export const makeLink = (drvm: string, path: string, target: string): Outcome =>
+  ask(
+    'PUT',
+    addressOf(drvm, '/tree', { path: parentOf(path), modes: 'default' }),
+    batchBody([{ path: nameOf(path), kind: 'symlink', target, mode: 0o777, modifiedMs: Date.now() }]),
+  );
 
 export const makeFolder = (drvm: string, path: string): Outcome =>
   ask('POST', addressOf(drvm, '/directories'), { path });

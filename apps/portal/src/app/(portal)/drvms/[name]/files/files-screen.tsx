@@ -1,56 +1,48 @@
 'use client';
-import { ActionIcon, Alert, Anchor, Breadcrumbs, FileButton, Group, Stack, Text } from '@mantine/core';
-import {
-  IconDownload,
-  IconEye,
-  IconFile,
-  IconFilePlus,
-  IconFolder,
-  IconFolderPlus,
-  IconFolderUp,
-  IconPencil,
-  IconTrash,
-  IconUpload,
-} from '@tabler/icons-react';
+import { Alert, Breadcrumbs, FileButton, Group, Stack, Text } from '@mantine/core';
+import { IconDownload, IconFilePlus, IconFolderPlus, IconFolderUp, IconUpload } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
+import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
-import { type DragEvent, useRef, useState } from 'react';
-import { useClient, useQuery } from 'urql';
-import type { FilesQuery as QueryData } from '@/gen/graphql';
-import { ProfileQuery } from '@/graphql/account';
-import { FilesQuery } from '@/graphql/files';
-import { useAmounts } from '@/parts/amounts';
+import { type DragEvent, type MouseEvent, useRef, useState } from 'react';
+import { type CombinedError, useClient, useQuery } from 'urql';
+import type { FileQuery as Described } from '@/gen/graphql';
+import { FileQuery, FilesQuery } from '@/graphql/files';
 import { Awaited } from '@/parts/awaited';
 import { ActionButton, TextButton } from '@/parts/buttons';
-import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { jobHref } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
-import { MenuItem } from '@/parts/menu';
-import { RowMenu } from '@/parts/row-menu';
+import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
-import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
-import { useViewer } from '@/session/session';
 import { type Drvm, FoundDrvm } from '../found-drvm';
 import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
-import { archiveOf, contentOf, remove } from './file-requests';
+import { archiveOf, contentOf, download, downloadFolder, remove } from './file-requests';
+import { type FileAction, FileRow } from './file-row';
 import classes from './files.module.css';
+import { type Entry, shownEntries } from './listing';
 import { nameOf, stepsTo } from './paths';
 import { ProjectShortcuts } from './project-shortcuts';
 import { Uploads, useUploads } from './uploads';
+import { useHome } from './use-home';
 
 const REFRESH_MS = 5_000;
 const NameDialog = dynamic(() => import('./name-dialog'), { ssr: false });
 const FileDialog = dynamic(() => import('./file-dialog'), { ssr: false });
+const PermissionsDialog = dynamic(() => import('./permissions-dialog'), { ssr: false });
+const ShareDialog = dynamic(() => import('./share-dialog'), { ssr: false });
+const SubmitDialog = dynamic(() => import('../jobs/submit-dialog'), { ssr: false });
 
-type File = QueryData['files'][number];
+type Access = Described['file'];
 type Asked =
   | { about: 'folder' | 'file' }
-  | { about: 'open' | 'rename' | 'remove'; file: Pick<File, 'path' | 'kind'> }
+  | { about: 'open'; path: string; readOnly?: string }
+  | { about: FileAction; file: Entry }
   | { about: 'replace'; files: Chosen[]; names: string[] };
 
 export function FilesScreen({ name, id }: { name: string; id: string | null }) {
@@ -66,26 +58,30 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
               !kinds.some((kind) => kind.name === drvm.dvos && kind.pooledFiles && !kind.guests))
           }
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
+          takesJobs={kinds.some((kind) => kind.name === drvm.dvos && kind.slurmJobs)}
         />
       )}
     </FoundDrvm>
   );
 }
 
-function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; root: string }) {
+function Files({
+  found,
+  isOnDemand,
+  root,
+  takesJobs,
+}: {
+  found: Drvm;
+  isOnDemand: boolean;
+  root: string;
+  takesJobs: boolean;
+}) {
   const { id: drvm, name, tenant: department, accounts } = found;
   const isStopped = found.state === 'stopped';
   const t = useTranslations('files');
   const { written, choose } = useAddress();
-  const viewer = useViewer();
-  const hasHome = allows(useDrvmAccess(drvm), 'use') && !!accounts;
-  const [profile] = useQuery({
-    query: ProfileQuery,
-    variables: { name: viewer.name },
-    pause: accounts !== 'site',
-  });
-  const login = accounts === 'site' ? profile.data?.user?.siteAccount : viewer.name;
-  const folder = written('path') ?? (hasHome && login ? `${root}/${login}` : root);
+  const home = useHome(found);
+  const folder = written('path') ?? home ?? root;
   const {
     data: listed,
     error,
@@ -104,13 +100,66 @@ function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; 
   const resetPicker = useRef<() => void>(null);
   const client = useClient();
   const uploads = useUploads(drvm, folder, refresh);
-  const mayChange = allows(useDrvmAccess(drvm), 'use');
-  const files = [...(data?.files ?? [])].sort(
-    (a, b) =>
-      Number(b.kind === 'directory') - Number(a.kind === 'directory') ||
-      byName(nameOf(a.path), nameOf(b.path)),
-  );
+  const router = useRouter();
+  const [failure, setFailure] = useState<{ title: string; error: CombinedError }>();
+  const [checked, setChecked] = useState<string>();
+  const mayUse = allows(useDrvmAccess(drvm), 'use');
+  const [{ data: described, fetching: isDescribing }] = useQuery({
+    query: FileQuery,
+    variables: { drvm, path: folder },
+    requestPolicy: 'network-only',
+    pause: !accounts || !mayUse,
+  });
+  const here = isDescribing ? undefined : described?.file;
+  const mayChange = mayUse && !here?.isReadOnly;
+  const files = shownEntries(data?.files ?? []);
+  const hasOwners = files.some(({ owner }) => owner);
 
+  const whyReadOnly = ({ isReadOnly, isOwn, owner }: Access): string | undefined =>
+    isReadOnly
+      ? t(isOwn ? 'readOnly.own' : owner === 'root' ? 'readOnly.system' : 'readOnly.others', {
+          owner: owner ?? '',
+        })
+      : undefined;
+  const offersOf = ({ kind, path, isOwn }: Entry): Record<FileAction, boolean> => ({
+    download: kind === 'file',
+    downloadZip: kind === 'directory',
+    submit: mayUse && takesJobs && kind === 'file',
+    share:
+      mayChange &&
+      accounts === 'personal' &&
+      kind === 'directory' &&
+      !!isOwn &&
+      !path.startsWith('/home/projects/'),
+    permissions: mayUse && !!isOwn && kind !== 'symlink',
+    rename: mayChange,
+    // A manager may remove what a conversion to personal accounts has left write-protected.
+    remove: mayChange || (mayUse && here?.owner === 'user'),
+  });
+  const open = async (file: Entry): Promise<void> => {
+    const { path } = file;
+    const followed =
+      file.kind === 'symlink'
+        ? await client.query(FileQuery, { drvm, path }, { requestPolicy: 'network-only' })
+        : undefined;
+    const target = followed?.data?.file ?? file;
+    if (target.kind === 'directory') choose({ path });
+    else setAsked({ about: 'open', path, readOnly: whyReadOnly(target) });
+  };
+  const downloadZip = async (path: string): Promise<void> => {
+    setFailure(undefined);
+    // Only with accounts can a part of a folder be closed to its reader.
+    if (!accounts) return download(archiveOf(drvm, path));
+    setChecked(path);
+    const error = await downloadFolder(drvm, path);
+    setChecked(undefined);
+    if (error) setFailure({ title: t('notDownloaded', { path }), error });
+  };
+  const act = (file: Entry, about: FileAction): void => {
+    if (about === 'download') download(contentOf(drvm, file.path));
+    else if (about === 'downloadZip') void downloadZip(file.path);
+    else setAsked({ about, file });
+  };
   const send = async (chosen: Chosen[]) => {
     // The listing on the screen may be old, or not yet there. Without a listing, every name may be in use.
     const now = await client.query(FilesQuery, { drvm, path: folder }, { requestPolicy: 'network-only' });
@@ -141,6 +190,10 @@ function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; 
             component="a"
             href={archiveOf(drvm, folder)}
             download
+            onClick={(event: MouseEvent) => {
+              event.preventDefault();
+              void downloadZip(folder);
+            }}
           >
             {t('downloadFolder')}
           </ActionButton>
@@ -196,7 +249,23 @@ function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; 
       {accounts === 'personal' && !isStopped && (
         <ProjectShortcuts drvm={drvm} onChoose={(path) => choose({ path })} />
       )}
+      {here?.isReadOnly && !error && (
+        <Text size="sm" c="dimmed">
+          {whyReadOnly(here)}
+        </Text>
+      )}
       <Uploads {...uploads} />
+      {checked && (
+        <Text size="sm" role="status">
+          {t('preparing', { path: checked })}
+        </Text>
+      )}
+      {failure && (
+        <Stack gap="xs">
+          <Text size="sm">{failure.title}</Text>
+          <Refusal error={failure.error} />
+        </Stack>
+      )}
       {isStopped && isOnDemand && data === undefined && !error && <Text role="status">{t('starting')}</Text>}
       {isUnreadable && <Alert color="red" role="alert" title={t('unreadable')} />}
       {/* biome-ignore lint/a11y/noStaticElementInteractions: a shortcut for the button above */}
@@ -215,15 +284,20 @@ function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; 
         ) : files.length === 0 ? (
           <Empty title={t('none')} hint={mayChange ? t('noneHint') : ''} />
         ) : (
-          <ListTable label={t('files')} heads={[t('name'), t('size'), t('changed'), '']} hasHover>
+          <ListTable
+            label={t('files')}
+            heads={[t('name'), t('size'), t('changed'), hasOwners ? t('owner') : null, t('permissions'), '']}
+            hasHover
+          >
             {files.map((file) => (
-              <Row
+              <FileRow
                 key={file.path}
                 drvm={drvm}
                 file={file}
-                mayChange={mayChange}
-                onEnter={() => choose({ path: file.path })}
-                onAsked={(about) => setAsked({ about, file })}
+                hasOwners={hasOwners}
+                offers={offersOf(file)}
+                onOpen={() => open(file)}
+                onAction={(action) => act(file, action)}
               />
             ))}
           </ListTable>
@@ -236,11 +310,37 @@ function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; 
           folder={folder}
           isFile
           onClose={close}
-          onDone={(path) => setAsked({ about: 'open', file: { path, kind: 'file' } })}
+          onDone={(path) => setAsked({ about: 'open', path })}
         />
       )}
       {asked?.about === 'open' && (
-        <FileDialog drvm={drvm} path={asked.file.path} mayChange={mayChange} onClose={done} />
+        <FileDialog
+          drvm={drvm}
+          path={asked.path}
+          mayChange={mayUse}
+          readOnly={asked.readOnly}
+          onClose={done}
+        />
+      )}
+      {asked?.about === 'permissions' && <PermissionsDialog drvm={drvm} file={asked.file} onClose={done} />}
+      {asked?.about === 'share' && (
+        <ShareDialog
+          drvm={drvm}
+          folder={asked.file}
+          onClose={done}
+          onShared={(path) => {
+            close();
+            choose({ path });
+          }}
+        />
+      )}
+      {asked?.about === 'submit' && (
+        <SubmitDialog
+          drvm={found}
+          scriptPath={asked.file.path}
+          onSubmitted={(id) => router.push(jobHref(found, id))}
+          onClose={close}
+        />
       )}
       {asked?.about === 'rename' && (
         <NameDialog drvm={drvm} folder={folder} path={asked.file.path} onClose={close} onDone={done} />
@@ -272,10 +372,6 @@ function Files({ found, isOnDemand, root }: { found: Drvm; isOnDemand: boolean; 
   );
 }
 
-/** Unlike navigating, it leaves this page in place when the response is an error. */
-const download = (href: string): void =>
-  Object.assign(document.createElement('a'), { href, download: '' }).click();
-
 function Place({
   path,
   name,
@@ -289,86 +385,4 @@ function Place({
 }) {
   if (isHere) return <Text aria-current="page">{name}</Text>;
   return <TextButton onClick={() => onChoose({ path: path === '/' ? null : path })}>{name}</TextButton>;
-}
-
-function Row({
-  drvm,
-  file,
-  mayChange,
-  onEnter,
-  onAsked,
-}: {
-  drvm: string;
-  file: File;
-  mayChange: boolean;
-  onEnter: () => void;
-  onAsked: (about: 'open' | 'rename' | 'remove') => void;
-}) {
-  const t = useTranslations('files');
-  const { bytes } = useAmounts();
-  const moment = useMoment();
-  const name = nameOf(file.path);
-  const isFolder = file.kind === 'directory';
-  const isFile = file.kind === 'file';
-  return (
-    <tr>
-      <td>
-        <Group gap="xs" wrap="nowrap" className={classes.name}>
-          {isFolder ? <IconFolder size={18} aria-hidden /> : <IconFile size={18} aria-hidden />}
-          {isFolder && (
-            <TextButton inherit onClick={onEnter}>
-              {name}
-            </TextButton>
-          )}
-          {isFile && (
-            <Anchor inherit href={contentOf(drvm, file.path)} download={name}>
-              {name}
-            </Anchor>
-          )}
-          {!isFolder && !isFile && <span>{name}</span>}
-        </Group>
-      </td>
-      <td className="numeric">{isFile ? bytes(file.size) : t(`kinds.${file.kind}`)}</td>
-      <td className="numeric">{moment(file.modifiedAt)}</td>
-      <td>
-        <Group gap={4} justify="flex-end" wrap="nowrap">
-          {isFile && (
-            <ActionIcon
-              variant="subtle"
-              color="gray"
-              aria-label={t('openOf', { name })}
-              title={t('open')}
-              onClick={() => onAsked('open')}
-            >
-              <IconEye size={18} aria-hidden />
-            </ActionIcon>
-          )}
-          {(isFile || isFolder || mayChange) && (
-            <RowMenu label={t('actionsOf', { name })}>
-              {isFolder && (
-                <MenuItem icon={IconDownload} onClick={() => download(archiveOf(drvm, file.path))}>
-                  {t('downloadZip')}
-                </MenuItem>
-              )}
-              {isFile && (
-                <MenuItem icon={IconDownload} onClick={() => download(contentOf(drvm, file.path))}>
-                  {t('download')}
-                </MenuItem>
-              )}
-              {mayChange && (
-                <>
-                  <MenuItem icon={IconPencil} onClick={() => onAsked('rename')}>
-                    {t('rename')}
-                  </MenuItem>
-                  <MenuItem isDanger icon={IconTrash} onClick={() => onAsked('remove')}>
-                    {t('remove')}
-                  </MenuItem>
-                </>
-              )}
-            </RowMenu>
-          )}
-        </Group>
-      </td>
-    </tr>
-  );
 }

@@ -4,6 +4,8 @@ export const within = (folder: string, name: string): string =>
 
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 
+export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
+
 /** The folders on the way to a path, the first below the root first, with their own paths. */
 export function stepsTo(path: string): { name: string; path: string }[] {
   const names = path.split('/').filter(Boolean);

@@ -10,6 +10,7 @@ export interface UploadPart {
   body: Blob;
   /** Of the files in it. */
   bytes: number;
+  entries: readonly Chosen[];
 }
 
 /** Small files travel in batches, so that a folder of thousands stays within the rate limit. */
@@ -27,7 +28,8 @@ export function* uploadParts(chosen: readonly Chosen[]): Generator<UploadPart> {
     [batch, bytes] = [[], 0];
   }
   if (batch.length > 0) yield batchOf(batch);
-  for (const { path, file } of chosen) if (goesAlone(file)) yield { path, body: file, bytes: file.size };
+  for (const { path, file } of chosen)
+    if (goesAlone(file)) yield { path, body: file, bytes: file.size, entries: [{ path, file }] };
 }
 
 export function batchOf(batch: readonly Chosen[]): UploadPart {
@@ -37,10 +39,15 @@ export function batchOf(batch: readonly Chosen[]): UploadPart {
       ? { path, kind: 'file', mode: 0o644, modifiedMs, size: file.size, inline: true }
       : { path, kind: 'directory', mode: 0o755, modifiedMs },
   );
+  const files = batch.flatMap(({ file }) => file ?? []);
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  return { path: null, body: batchBody(entries, files), bytes, entries: batch };
+}
+
+/** The body of `PUT files/tree`. */
+export function batchBody(entries: readonly object[], files: readonly Blob[] = []): Blob {
   const header = new TextEncoder().encode(JSON.stringify({ entries }));
   const length = new DataView(new ArrayBuffer(4));
   length.setUint32(0, header.length);
-  const files = batch.flatMap(({ file }) => file ?? []);
-  const bytes = files.reduce((sum, { size }) => sum + size, 0);
-  return { path: null, body: new Blob([length, header, ...files]), bytes };
+  return new Blob([length, header, ...files]);
 }

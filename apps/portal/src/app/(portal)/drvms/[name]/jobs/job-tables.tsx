@@ -10,6 +10,7 @@ import { ListTable } from '@/parts/list-table';
 import { Detail, Heading } from '@/parts/small';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
+import classes from './job-tables.module.css';
 
 type Job = JobsQuery['jobs']['nodes'][number];
 
@@ -27,7 +28,36 @@ export function JobState({ state }: { state: string }): ReactNode {
   return <Tag color={COLORS[state] ?? 'red'}>{t(`states.${state}`)}</Tag>;
 }
 
-export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; jobs: Job[] }): ReactNode {
+/** Leads from an element to the page of its array. */
+export function ArrayLink({
+  drvm,
+  job,
+  size,
+}: {
+  drvm: { name: string; id: string };
+  job: string;
+  size: string;
+}): ReactNode {
+  const t = useTranslations('jobs.array');
+  const [id = job] = job.split('_');
+  if (id === job) return null;
+  return (
+    <Anchor component={Link} href={jobHref(drvm, id)} size={size}>
+      {t('link', { id })}
+    </Anchor>
+  );
+}
+
+/** @param isOfArray it is on the page of its jobs' array */
+export function JobTable({
+  drvm,
+  jobs,
+  isOfArray,
+}: {
+  drvm: { name: string; id: string };
+  jobs: Job[];
+  isOfArray?: boolean;
+}): ReactNode {
   const t = useTranslations('jobs');
   const { amounts, duration } = useAmounts();
   const moment = useMoment();
@@ -35,6 +65,7 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
   return (
     <ListTable
       label={t('jobs')}
+      className={classes.jobs}
       heads={[
         t('id'),
         t('name'),
@@ -58,18 +89,19 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
         return (
           <tr key={number} data-job={number}>
             <td className="numeric">
-              <Text size="sm" maw={160} truncate title={job.id}>
+              <Text size="sm" maw={120} truncate title={job.id}>
                 {job.id}
               </Text>
+              {!isOfArray && <ArrayLink drvm={drvm} job={job.id} size="xs" />}
             </td>
             <td>
               <Anchor
                 component={Link}
                 href={jobHref(drvm, job.id)}
                 size="sm"
-                display="block"
-                maw="min(260px, 35vw)"
-                truncate
+                miw={96}
+                lineClamp={2}
+                style={{ overflowWrap: 'anywhere' }}
                 title={job.name}
               >
                 {job.name || job.id}
@@ -81,18 +113,14 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
             </td>
             <td>{job.user}</td>
             {hasPartitions && <td>{job.partition}</td>}
-            <td className="numeric">
+            <td>
               {expectedStartAt
                 ? t('expected', { at: moment(expectedStartAt) })
                 : startedAt && moment(startedAt)}
             </td>
-            <td className="numeric">{times.join(' / ')}</td>
-            <td className="numeric">
-              {amounts('cpu', against(job.usedCpuSeconds / Math.max(1, elapsedSeconds), job.cpus))}
-            </td>
-            <td className="numeric">
-              {job.memoryMiB > 0 && amounts('memoryMiB', against(job.peakMemoryMiB, job.memoryMiB))}
-            </td>
+            <td>{times.join(' / ')}</td>
+            <td>{amounts('cpu', against(job.usedCpuSeconds / Math.max(1, elapsedSeconds), job.cpus))}</td>
+            <td>{job.memoryMiB > 0 && amounts('memoryMiB', against(job.peakMemoryMiB, job.memoryMiB))}</td>
           </tr>
         );
       })}
@@ -102,7 +130,7 @@ export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; j
 
 const USAGE = ['runs', 'cpuHours', 'usedCpuHours', 'memoryGiBHours', 'gpuHours'] as const;
 
-export function UsageTable({ usage }: { usage: JobsQuery['jobUsage'] }): ReactNode {
+export function UsageTable({ usage }: { usage: NonNullable<JobsQuery['jobUsage']> }): ReactNode {
   const t = useTranslations('jobs');
   const format = useFormatter();
   return (

@@ -15,6 +15,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm } from '../found-drvm';
 import { JobTable, UsageTable } from './job-tables';
+import { StateFilter } from './state-filter';
 
 const ProjectsSection = dynamic(() => import('./projects-section'), { ssr: false });
 const ReservationsSection = dynamic(() => import('./reservations-section'), { ssr: false });
@@ -44,7 +45,12 @@ function Jobs({ drvm, name, accounts }: { drvm: string; name: string; accounts?:
   const [isActiveOnly, setActiveOnly] = useInputState(false);
   const [isSubmitting, setSubmitting] = useState(false);
   const [user, setUser] = useInputState('');
-  const filter = { phase: isActiveOnly ? 'active' : undefined, user: user.trim() || undefined };
+  const [state, setState] = useState('');
+  const filter = {
+    phase: isActiveOnly ? 'active' : undefined,
+    user: user.trim() || undefined,
+    state: state || undefined,
+  };
   const { data, error, refresh } = usePolledQuery(
     { query: JobsQuery, variables: { drvm, first, filter } },
     REFRESH_MS,
@@ -62,6 +68,7 @@ function Jobs({ drvm, name, accounts }: { drvm: string; name: string; accounts?:
       </ScreenHead>
       <Group justify="space-between">
         <Switch label={t('activeOnly')} checked={isActiveOnly} onChange={setActiveOnly} />
+        <StateFilter value={state} onChange={setState} />
         <TextInput
           aria-label={t('ofUser')}
           placeholder={t('ofUser')}
@@ -79,7 +86,7 @@ function Jobs({ drvm, name, accounts }: { drvm: string; name: string; accounts?:
       {data === undefined ? (
         <Awaited error={error} onRetry={refresh} height={300} />
       ) : data.jobs.nodes.length === 0 ? (
-        <Empty title={t('none')} hint={t('noneHint')} />
+        <Empty title={t(Object.values(filter).some(Boolean) ? 'noMatch' : 'none')} hint={t('noneHint')} />
       ) : (
         <JobTable drvm={{ name, id: drvm }} jobs={data.jobs.nodes} />
       )}
@@ -100,10 +107,14 @@ function Jobs({ drvm, name, accounts }: { drvm: string; name: string; accounts?:
         hasFolders={accounts === 'personal'}
         mayManage={allows(access, 'manage')}
       />
-      {data && data.jobUsage.length > 0 && <UsageTable usage={data.jobUsage} />}
+      {data?.jobUsage && data.jobUsage.length > 0 && <UsageTable usage={data.jobUsage} />}
       <LoansSection drvm={drvm} />
       {isSubmitting && (
-        <SubmitDialog drvm={drvm} onSubmitted={refresh} onClose={() => setSubmitting(false)} />
+        <SubmitDialog
+          drvm={{ id: drvm, name, accounts }}
+          onSubmitted={refresh}
+          onClose={() => setSubmitting(false)}
+        />
       )}
     </Stack>
   );

@@ -8,15 +8,20 @@ import { randomId } from '@/graphql/connection';
 import { ProjectsQuery, SubmitJobMutation } from '@/graphql/jobs';
 import { PartitionsQuery } from '@/graphql/people';
 import { ReservationsQuery } from '@/graphql/reservations';
+import { TextButton } from '@/parts/buttons';
 import { Dialog } from '@/parts/dialog';
 import { FileField } from '@/parts/file-field';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
+import { FolderPicker } from '../files/folder-picker';
+import { parentOf } from '../files/paths';
+import { useHome } from '../files/use-home';
+import type { JobDrvm } from './[job]/job-types';
+import { slurmMemory, slurmTime } from './slurm-values';
 
 /** Options of sbatch, with an example where one works in every DRVM. */
 const FIELDS = {
   'job-name': '',
-  chdir: '',
   'cpus-per-task': '1',
   mem: '200M',
   time: '1:30:00',
@@ -25,22 +30,39 @@ const FIELDS = {
   gpus: '',
 };
 
+const NOTATIONS: Record<string, (text: string) => string | null> = { mem: slurmMemory, time: slurmTime };
+
 const BUILT_IN_QOS = ['normal', 'preemptible'];
 const MAX_SCRIPT_KIB = 512;
 
 export default function SubmitDialog({
-  drvm,
+  drvm: found,
   like,
+  scriptPath,
   onSubmitted,
   onClose,
 }: {
-  drvm: string;
+  drvm: JobDrvm;
   /** An earlier job, whose options and environment the new one inherits. */
-  like?: { job: string; script: string; values: Record<string, string> };
+  like?: {
+    job: string;
+    script: string;
+    project?: string | null;
+    directory: string;
+    values: Record<string, string>;
+  };
+  /** A script in the DRVM, which is submitted as it is, from its folder. */
+  scriptPath?: string;
+  /** Gets the id of the job, or of the array that it belongs to. */
   onSubmitted: (id: string) => void;
   onClose: () => void;
 }): ReactNode {
   const t = useTranslations('jobs');
+  const drvm = found.id;
+  const home = useHome(found) ?? '/home';
+  const directory = scriptPath && parentOf(scriptPath);
+  const [isPicking, setPicking] = useState(false);
+  const [invalid, setInvalid] = useState<string[]>([]);
   const [script, setScript] = useInputState(like?.script ?? '#!/bin/bash\n');
   const [file, setFile] = useState<{ name?: string; problem?: string }>({});
   const [{ data: listed }] = useQuery({ query: ProjectsQuery, variables: { drvm } });
@@ -68,9 +90,14 @@ export default function SubmitDialog({
     setFile({ name: chosen.name });
   };
   const submit = async (): Promise<void> => {
-    const options = Object.entries(values).flatMap(([name, value]) =>
-      value.trim() ? `--${name}=${value.trim()}` : [],
-    );
+    const given = Object.entries(values)
+      .map(([name, value]) => [name, value.trim()] as const)
+      .filter(([, value]) => value !== '')
+      .map(([name, value]) => [name, NOTATIONS[name] ? NOTATIONS[name](value) : value] as const);
+    const unread = given.filter(([, value]) => value === null).map(([name]) => name);
+    setInvalid(unread);
+    if (unread.length > 0) return;
+    const options = given.map(([name, value]) => `--${name}=${value}`);
     // A retry after a lost response submits no second job.
     const text = JSON.stringify([script, options]);
     if (last.current.text !== text) last.current = { text, requestKey: randomId() };
@@ -78,40 +105,73 @@ export default function SubmitDialog({
       drvm,
       input: {
         // An unchanged script is not sent, so that bytes which are not UTF-8 stay as they were.
-        ...(script !== like?.script && { script, path: file.name }),
+        ...(scriptPath
+          ? { path: scriptPath, directory }
+          : script !== like?.script && { script, path: file.name }),
         like: like?.job,
         options,
         requestKey: last.current.requestKey,
       },
     });
     if (!data) return;
-    onSubmitted(data.submitJob.id);
+    onSubmitted(data.submitJob.id.replace(/_.*/, ''));
     onClose();
   };
   return (
     <Dialog title={t(like ? 'page.again' : 'submitJob')} onClose={onClose}>
-      <Form onSubmit={submit}>
+      <Form onSubmit={submit} style={{ overflowWrap: 'anywhere' }}>
         {like && <Text size="sm">{t('page.againWhat', { id: like.job })}</Text>}
         {like?.job.includes('_') && <Text size="sm">{t('page.againElement', { id: like.job })}</Text>}
-        <FileField label={t('file')} onChange={(event) => load(event.currentTarget.files?.[0])} />
-        {file.problem && <Input.Error role="alert">{file.problem}</Input.Error>}
-        <Textarea
-          label={t('script')}
-          description={t('scriptHint')}
-          rows={8}
-          spellCheck={false}
-          styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
-          value={script}
-          onChange={setScript}
-          required
-          data-autofocus
+        {scriptPath ? (
+          <Text size="sm">{t('scriptAt', { path: scriptPath })}</Text>
+        ) : (
+          <>
+            <FileField label={t('file')} onChange={(event) => load(event.currentTarget.files?.[0])} />
+            {file.problem && <Input.Error role="alert">{file.problem}</Input.Error>}
+            <Textarea
+              label={t('script')}
+              description={t('scriptHint')}
+              rows={8}
+              spellCheck={false}
+              styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
+              value={script}
+              onChange={setScript}
+              required
+              data-autofocus
+            />
+          </>
+        )}
+        <TextInput
+          label={t('fields.chdir')}
+          placeholder={directory ?? like?.directory ?? home}
+          value={values.chdir ?? ''}
+          onChange={(event) => setValues({ ...values, chdir: event.currentTarget.value })}
+          rightSectionWidth={84}
+          rightSection={
+            <TextButton aria-expanded={isPicking} onClick={() => setPicking(!isPicking)}>
+              {t('browse')}
+            </TextButton>
+          }
         />
+        {isPicking && (
+          <FolderPicker
+            drvm={drvm}
+            start={
+              [values.chdir, directory, like?.directory].find((path) => path?.startsWith('/home/')) ?? home
+            }
+            onPicked={(chdir) => {
+              setValues({ ...values, chdir });
+              setPicking(false);
+            }}
+          />
+        )}
         <SimpleGrid cols={2}>
           {Object.entries(FIELDS).map(([name, example]) => (
             <TextInput
               key={name}
               label={t(`fields.${name}`)}
               placeholder={example && t('example', { example })}
+              error={invalid.includes(name) && t(`invalid.${name}`)}
               value={values[name] ?? ''}
               onChange={(event) => setValues({ ...values, [name]: event.currentTarget.value })}
             />
@@ -137,7 +197,13 @@ export default function SubmitDialog({
           {projects.length > 0 && (
             <NativeSelect
               label={t('fields.account')}
-              data={[{ value: '', label: t(like ? 'sameProject' : 'defaultProject') }, ...projects]}
+              data={[
+                {
+                  value: '',
+                  label: like?.project ? t('sameProject', { project: like.project }) : t('defaultProject'),
+                },
+                ...projects,
+              ]}
               value={values.account ?? ''}
               onChange={(event) => setValues({ ...values, account: event.currentTarget.value })}
             />

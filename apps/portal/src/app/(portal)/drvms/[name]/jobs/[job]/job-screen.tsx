@@ -9,13 +9,17 @@ import { Awaited } from '@/parts/awaited';
 import { errorCode } from '@/parts/errors';
 import { ScreenHead } from '@/parts/screen-head';
 import { Note } from '@/parts/small';
+import { useAddress } from '@/parts/use-address';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { FoundDrvm } from '../../found-drvm';
-import { JobState } from '../job-tables';
+import { ArrayLink, JobState } from '../job-tables';
+import { JOB_STATES } from '../state-filter';
+import { ArrayElements } from './array-elements';
 import { JobActions } from './job-actions';
 import { JobFacts, JobWait } from './job-facts';
 import { JobSsh } from './job-ssh';
 import { JobOutput, JobScript } from './job-texts';
+import type { JobDrvm } from './job-types';
 
 const JobUse = dynamic(() => import('./job-use'), { ssr: false });
 
@@ -31,14 +35,17 @@ export function JobScreen({ name, id, job }: { name: string; id: string | null; 
   );
 }
 
-function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): ReactNode {
+function Job({ drvm, id }: { drvm: JobDrvm; id: string }): ReactNode {
   const t = useTranslations('jobs');
   const translate = useErrorText();
   const variables = { drvm: drvm.id, job: id };
   const [hasEnded, setEnded] = useState(false);
+  const { chosen, choose } = useAddress();
+  const state = chosen('state', ['', ...JOB_STATES]);
+  const everyMs = hasEnded ? ENDED_REFRESH_MS : REFRESH_MS;
   const { data, error, refresh } = usePolledQuery(
     { query: JobQuery, variables, requestPolicy: 'cache-and-network' },
-    hasEnded ? ENDED_REFRESH_MS : REFRESH_MS,
+    everyMs,
   );
   if (hasEnded !== Boolean(data?.job.endedAt)) setEnded(!hasEnded);
   const submitted = usePolledQuery({ query: JobScriptQuery, variables });
@@ -46,20 +53,46 @@ function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): 
   const { job, jobReport: report } = data;
   const script = submitted.data?.jobScript;
   const isPrivate = submitted.error !== undefined && errorCode(submitted.error) === 'NotAllowed';
+  // An array of one element has nothing to sum up.
+  const array = report.array && report.array.count > 1 ? report.array : undefined;
+  const head = (
+    <ScreenHead
+      isTab
+      title={t(array ? 'array.title' : 'jobTitle', { id: array ? id : job.id, name: job.name })}
+    >
+      <JobActions
+        drvm={drvm}
+        job={array ? { ...job, id } : job}
+        array={array}
+        shownState={state}
+        report={report}
+        script={script}
+        isPrivate={isPrivate}
+        onChanged={refresh}
+      />
+    </ScreenHead>
+  );
+  if (array)
+    return (
+      <Stack gap="md">
+        {head}
+        <ArrayElements
+          drvm={drvm}
+          id={id}
+          array={array}
+          state={state}
+          everyMs={everyMs}
+          onState={(next) => choose({ state: next })}
+        />
+        {script && <JobScript script={script} />}
+      </Stack>
+    );
   return (
     <Stack gap="md" style={{ overflowWrap: 'anywhere' }}>
-      <ScreenHead isTab title={t('jobTitle', { id: job.id, name: job.name })}>
-        <JobActions
-          drvm={drvm}
-          job={job}
-          report={report}
-          script={script}
-          isPrivate={isPrivate}
-          onChanged={refresh}
-        />
-      </ScreenHead>
+      {head}
       <Group gap="xs">
         <JobState state={job.state} />
+        {!report.array && <ArrayLink drvm={drvm} job={job.id} size="sm" />}
         <Text size="sm">
           {[
             job.detail && translate(job.detailText ?? job.detail),
