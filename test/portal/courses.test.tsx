@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { fireEvent } from '@testing-library/react/pure.js';
 import { SubmissionsDialog } from '../../apps/portal/src/app/(portal)/courses/[course]/assignment-dialogs.js';
+import AssignmentsPanel from '../../apps/portal/src/app/(portal)/courses/[course]/assignments-panel.js';
 import { HandOutDialog } from '../../apps/portal/src/app/(portal)/courses/[course]/file-dialogs.js';
 import HandOutsPanel from '../../apps/portal/src/app/(portal)/courses/[course]/hand-outs-panel.js';
 import { MembersPanel } from '../../apps/portal/src/app/(portal)/courses/[course]/members-panel.js';
@@ -129,6 +130,19 @@ describe('a teacher', () => {
     expect(['Start', 'Delete'].map((name) => screen.queryAllByRole('button', { name }).length)).toEqual([
       1, 0,
     ]);
+  });
+
+  it("reads which deadlines come after the DRVMs' deletion", async () => {
+    const assignments = ['2029', '2031'].map((year) => ({
+      id: year,
+      name: year,
+      path: '/home',
+      dueAt: `${year}-01-01T00:00:00Z`,
+      copies: 0,
+      changed: 0,
+    }));
+    await show(<AssignmentsPanel course={aCourse({ deletesAt: AT })} />, { api: { assignments } });
+    expect((await screen.findByText(/^No copy will be taken/)).closest('tr').textContent).toMatch(/^2031/);
   });
 
   it('with a course quota can create a course from Courses', async () => {

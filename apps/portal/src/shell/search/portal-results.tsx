@@ -42,10 +42,13 @@ const joined = (...texts: (string | null | undefined)[]): string => texts.filter
 export function PortalResults({ words }: Props): ReactNode {
   const t = useTranslations('palette');
   const tShell = useTranslations('shell');
+  const tHistory = useTranslations('jobHistory');
   const { role } = useViewer();
   const places = usePlaces();
   const has = (screen: string): boolean => places.some(({ key }) => key === screen);
   const screens: Result[] = places.map(({ href, key, icon }) => ({ href, label: tShell(key), icon }));
+  screens.push({ href: '/account', label: tShell('account'), icon: IconUser });
+  if (has('jobs')) screens.push({ href: '/jobs/history', label: tHistory('title'), icon: IconStack2 });
   if (mayManageDrvms(role)) screens.push({ href: '/drvms/new', label: t('createDrvm'), icon: IconPlus });
   return (
     <>

@@ -65,7 +65,12 @@ export default function AssignmentsPanel({
                   {name}
                 </TextButton>
               </th>
-              <td>{format.dateTime(new Date(dueAt), { dateStyle: 'long', timeStyle: 'short' })}</td>
+              <td>
+                {format.dateTime(new Date(dueAt), { dateStyle: 'long', timeStyle: 'short' })}
+                {course.deletesAt && Date.parse(dueAt) >= Date.parse(course.deletesAt) && (
+                  <Note>{t('afterDeletion')}</Note>
+                )}
+              </td>
               <td>{copies === 0 ? t('pending') : t('counts', { copies, changed })}</td>
               <td>
                 <Group gap="xs">
