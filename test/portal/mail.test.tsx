@@ -13,7 +13,7 @@ it('shows the result of the test when a mail server is saved, and sends another'
   };
   const testMail = { recipient: 'ana@example.org', error: null };
   await show(<SettingsScreen />, {
-    api: { settings, setSetting, testMail, mailFailures: [], ltiPlatforms: [] },
+    api: { settings, setSetting, testMail, mailFailures: [] },
   });
   await user.click(await screen.findByRole('button', { name: /Outgoing mail/ }));
   await user.click(await screen.findByRole('button', { name: 'Save' }));

@@ -48,7 +48,7 @@ export async function show(
   { api: fixtures, role = 'supra-admin', locale = 'en', address = '/' }: Setting = {},
 ): Promise<FixtureApi> {
   const me = { id: 'ana', name: 'ana', role, tenant: role === 'supra-admin' ? null : 'quimica' };
-  const api = new FixtureApi({ me, site: aSite(), mailFailures: [], ...fixtures });
+  const api = new FixtureApi({ me, site: aSite(), mailFailures: [], ltiPlatforms: [], ...fixtures });
   shown.push(api);
   document.documentElement.lang = locale;
   history.replaceState(null, '', address);
