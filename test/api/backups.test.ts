@@ -422,6 +422,19 @@ describeWith('restic')('A backup', () => {
     await removeAll();
   });
 
+  test('stays verified when its repository is left and set again, also with a trailing space', async () => {
+    await create('kept');
+    const { id } = await succeeds(admin.post('/backups', { drvm: 'kept', verify: true }));
+    const verified = (await admin.get(`/backups/${id}`)).expect(200);
+    expect(verified.state).toBe('verified');
+    const { location } = await restic();
+    const use = async (path) => (await admin.put('/backups/repository', { location: path })).expect(200);
+    expect((await use(`${location}-other`)).backups).toBe(0);
+    expect((await use(`${location} `)).location).toBe(location);
+    expect((await admin.get(`/backups/${id}`)).expect(200)).toEqual(verified);
+    await removeAll();
+  });
+
   describe('of a DRVM on an image', () => {
     let backup: string;
     beforeAll(async () => {

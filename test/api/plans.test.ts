@@ -388,7 +388,7 @@ describe('a node that is drained', () => {
           what: 'grande@node2',
           rule: 'no-room',
           when: 'not-now',
-          reason: expect.stringContaining('no-room on 2 nodes'),
+          reason: expect.stringContaining('too little free capacity on 2 nodes'),
           advice: expect.stringContaining('drvm resize'),
         }),
       ]);

@@ -60,6 +60,7 @@ export const ofDrvmScreen = (
 });
 
 export const aSite = (more = {}) => ({
+  sendsMail: true,
   defaultDvos: 'mol',
   lacksLinux: false,
   teaches: false,

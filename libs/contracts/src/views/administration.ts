@@ -18,6 +18,7 @@ export const SiteView = z
     maintenanceAt: Timestamp.nullable().describe(
       'The next scheduled drain of a node, if it is within a week',
     ),
+    sendsMail: z.boolean().describe('A mail server is configured'),
     defaultDvos: z.enum(['linux', 'mol']).describe('The kind of a DRVM whose creation names none'),
     lacksLinux: z.boolean().describe('The default kind is mol only because no node offers linux'),
     teaches: z.boolean().describe('The caller is staff of a course, or may create one within a course quota'),

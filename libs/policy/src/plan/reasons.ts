@@ -78,7 +78,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'at-ceiling': 'it is already at its ceiling',
   'nothing-to-lend': 'no DRVM on its node has spare resources to lend',
   lending: 'lending controls CPU allocation while it is enabled',
-  'not-up': 'it is not up, or accepts no new work',
+  'not-up': 'the target node is down, or accepts no new work',
   'surge-limit': 'the limit on concurrent power changes is reached',
   'moved-on': 'it has since been moved or changed',
   'no-longer-so': 'the cluster has changed since the plan ran',
@@ -107,7 +107,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'pinned-task':
     'remove the cause and move it (`drvs migrate`); if it is a task, you can also wait for it or stop it (`drvs kill`)',
   'cpu-mismatch': 'make room on a node with the same kind of CPU, or wait until the tasks have exited',
-  'job-excludes': 'drain with --then save, or wait until those jobs have ended',
+  'job-excludes': 'save the jobs when you drain (`--then save`), or wait until those jobs have ended',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',
   'not-long-enough': 'wait, or lower hotHoldSeconds or coldHoldSeconds (`drvs policy set`)',
   'churn-budget': 'wait an hour, or raise movesPerHourPerNode (`drvs policy set`)',

@@ -24,7 +24,7 @@ describe('the times of a schedule', () => {
   });
 
   test.each(['', 'now', '61 * * * *', '* * * * * *', '0 0 * *'])('are none of "%s"', (cron) => {
-    expect(() => dueTimes(cron, 'UTC')).toThrow('not a valid cron expression');
+    expect(() => dueTimes(cron, 'UTC')).toThrow(/not a valid cron expression$/);
   });
 
   test('need a time zone that there is', () => {

@@ -29,15 +29,11 @@ export function dueTimes(cron: string, timeZone: string): DueTimes {
     const times = new Cron(cron, { timezone: timeZone, paused: true, mode: '5-part' });
     return { after: (ms) => times.nextRun(new Date(ms))?.getTime() ?? null };
   } catch (error) {
-    throw new DrvsError(
-      'InvalidInput',
-      msg`"${cron.slice(0, 100)}" is not a valid cron expression: ${(error as Error).message}`,
-      {
-        field: 'cron',
-        hint: 'Minute, hour, day of the month, month, day of the week: "0 3 * * 1-5" means 03:00 from Monday to Friday.',
-        cause: error,
-      },
-    );
+    throw new DrvsError('InvalidInput', msg`"${cron.slice(0, 100)}" is not a valid cron expression`, {
+      field: 'cron',
+      hint: 'Minute, hour, day of the month, month, day of the week: "0 3 * * 1-5" means 03:00 from Monday to Friday.',
+      cause: error,
+    });
   }
 }
 

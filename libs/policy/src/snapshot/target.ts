@@ -46,6 +46,22 @@ export function findTarget(ledger: Ledger, slice: number, wish: TargetWish): num
   return best;
 }
 
+/** What keeps a slice from one node, as it reads before "on 2 nodes". */
+const OBSTACLES = {
+  'not-eligible': 'mismatched traits or taints',
+  'cpu-mismatch': 'a different kind of CPU',
+  'job-excludes': "exclusion by a job's partition or constraint",
+  'too-large': 'too little total capacity',
+  'not-up': 'no new work accepted',
+  busy: 'a parked slice of the DRVM',
+  exclusive: 'exclusive use',
+  quorum: 'loss of quorum',
+  'no-room': 'too little free capacity',
+  'replicas-together': 'another replica',
+  'would-be-hot': 'overload',
+} satisfies Partial<Record<RejectionRule, string>>;
+type Obstacle = keyof typeof OBSTACLES;
+
 export interface NoTarget {
   /** The rule that keeps most nodes from it, those that can change before those that cannot. */
   rule: RejectionRule;
@@ -56,7 +72,7 @@ export interface NoTarget {
 
 /** Why there is no target: each node is counted under the first rule that it fails. */
 export function explainNoTarget(ledger: Ledger, slice: number, wish: TargetWish): NoTarget {
-  const counts = new Map<RejectionRule, number>();
+  const counts = new Map<Obstacle, number>();
   const eligible = ledger.eligibleFor(ledger.sliceDrvm[slice]);
   for (let node = 0; node < ledger.nodeCount; node++) {
     if (node === ledger.sliceNode[slice]) continue;
@@ -73,7 +89,7 @@ export function explainNoTarget(ledger: Ledger, slice: number, wish: TargetWish)
       sorted.length === 0
         ? msg`there is no other node`
         : joinMessages(
-            sorted.map(([rule, count]) => msg`${rule} on ${count} node${count === 1 ? '' : 's'}`),
+            sorted.map(([rule, count]) => msg`${OBSTACLES[rule]} on ${count} node${count === 1 ? '' : 's'}`),
             ', ',
           ),
     counts: Object.fromEntries(sorted),
@@ -86,7 +102,7 @@ function firstRule(
   node: number,
   wish: TargetWish,
   eligible: Uint8Array,
-): RejectionRule {
+): Obstacle {
   if (eligible[node] === 0) return 'not-eligible';
   if (!ledger.suitsCpu(slice, node)) return 'cpu-mismatch';
   if (ledger.excludedByJobs(slice).has(ledger.nodes[node].id)) return 'job-excludes';

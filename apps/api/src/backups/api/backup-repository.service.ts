@@ -42,7 +42,7 @@ export class BackupRepositoryService {
   }
 
   /** Opens or makes the repository first: one that does not work is not saved. */
-  async set(actor: Actor, setting: RepositorySetting): Promise<BackupRepositoryView> {
+  async set(actor: Actor, given: RepositorySetting): Promise<BackupRepositoryView> {
     requirePermission(actor, 'setting:write');
     const busy = await this.database.unrestricted.operation.findFirst({
       where: { kind: { in: BACKUP_KINDS }, state: 'running' },
@@ -52,6 +52,10 @@ export class BackupRepositoryService {
         hint: msg`Wait for it (\`drvs op wait ${busy.id}\`), or cancel it (\`drvs op cancel ${busy.id}\`).`,
       });
     }
+    // A pasted space would begin another repository. One that an earlier release began that way stays reachable.
+    const current = await this.settings.get('backup.repository');
+    const setting =
+      given.location === current?.location ? given : { ...given, location: given.location.trimEnd() };
     await this.audit.record(actor, 'setting.set.requested', 'setting/backup.repository', null, {});
     const signal = requestTimeout();
     await this.catalog.create(await this.catalog.repository(signal, setting), signal);

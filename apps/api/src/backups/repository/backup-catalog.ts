@@ -135,14 +135,32 @@ export class BackupCatalog {
     const found = new Set(snapshots.map(backupIdOf));
     const isUnreadable = (manifest: Manifest): boolean => unreadable.some((id) => isDataOf(manifest, id));
     const gone = known.filter((manifest) => !found.has(manifest.id) && !isUnreadable(manifest));
+    const { location } = await this.state();
+    if (location !== null && location !== restic.location) await this.#saveVerifications(location);
     await backup.deleteMany({ where: { id: { in: gone.map(({ id }) => id) } } });
     await this.add(manifests);
+    await this.#restoreVerifications(restic.location);
     await backup.updateMany({
       where: { id: { in: [...known, ...manifests].filter(isUnreadable).map(({ id }) => id) } },
       data: { damage: 'restic cannot read its snapshot' },
     });
     await this.setState({ location: restic.location, unreadableSnapshots: unreadable });
     return { snapshots, unreadable };
+  }
+
+  /** A repository does not record what was verified, and the table is about to describe another one. */
+  async #saveVerifications(location: string): Promise<void> {
+    await this.database.unrestricted.$executeRaw`
+      INSERT INTO former_verification (location, backup_id, verified_at, damage, damage_text)
+      SELECT ${location}, id, verified_at, damage, damage_text FROM backup WHERE verified_at IS NOT NULL
+      ON CONFLICT DO NOTHING`;
+  }
+
+  async #restoreVerifications(location: string): Promise<void> {
+    await this.database.unrestricted.$executeRaw`
+      WITH former AS (DELETE FROM former_verification WHERE location = ${location} RETURNING *)
+      UPDATE backup SET verified_at = former.verified_at, damage = former.damage, damage_text = former.damage_text
+      FROM former WHERE backup.id = former.backup_id AND backup.verified_at IS NULL`;
   }
 
   /** @throws DrvsError BackupFailed, after the scan, when a snapshot cannot be read */

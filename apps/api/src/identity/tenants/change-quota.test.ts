@@ -34,6 +34,28 @@ describe('a change of a quota', () => {
     });
   });
 
+  it.each([{}, { weight: 2 }])('is audited with the former values, also beside %j', async (more) => {
+    (await change({ quota: { cpu: 2.5, diskGiB: 10 } })).expect(200);
+    (await change({ quota: { cpu: 3 }, ...more })).expect(200);
+    expect((await api.admin.get('/audit?limit=1')).expect(200).items[0].details).toMatchObject({
+      quota: { cpu: 3 },
+      quotaBefore: { cpu: 2.5, memoryMiB: null, diskGiB: 10, networkMbps: null },
+    });
+  });
+
+  it('is found by a search of the whole audit log, page by page and only by its department', async () => {
+    const search = async (words, more = '', by = api.admin) =>
+      (await by.get(`/audit?search=${encodeURIComponent(words)}${more}`)).expect(200);
+    const all = await search(' TENANT.quota  quotaBefore ');
+    expect(all.items.map(({ action }) => action)).toEqual(Array(5).fill('tenant.quota'));
+    const first = await search('tenant.quota', '&limit=3');
+    const second = await search('tenant.quota', `&cursor=${first.nextCursor}`);
+    expect([...first.items, ...second.items]).toEqual(all.items);
+    for (const words of ['tenant_quota', '%', '\\']) expect((await search(words)).items).toEqual([]);
+    (await api.admin.post('/tenants', { name: 'musica' })).expect(201);
+    expect((await search('fisica', '', await api.clientFor('tenant-admin', 'musica'))).items).toEqual([]);
+  });
+
   it('made by many at once is made one after another, each with its entry in the audit', async () => {
     const { generation } = (await api.admin.get<TenantView>('/tenants/fisica')).expect(200);
     const responses = await Promise.all(

@@ -19,7 +19,8 @@ export type ChangedTenant = Tenant & {
  * than the database needs to write both down.
  *
  * Parameters: the tenant's id or its name; the generation that was read, or null; for each class whether it is
- * changed, and to what; who changes it; the details for the audit. No row when there is no such tenant; unchanged, with
+ * changed, and to what; who changes it; the details for the audit, to which the former quota is added.
+ * No row when there is no such tenant; unchanged, with
  * its generation before, when that is not the one that was read.
  */
 export const CHANGE_QUOTA = {
@@ -38,7 +39,11 @@ export const CHANGE_QUOTA = {
       WHERE tenant.id = before.id AND ($3::int IS NULL OR before.generation = $3::int)
       RETURNING tenant.*
     ), written AS MATERIALIZED (
-      SELECT audit_append($12, 'tenant.quota', 'tenant/' || name, id, $13::jsonb) FROM changed
+      SELECT audit_append($12, 'tenant.quota', 'tenant/' || changed.name, changed.id,
+        $13::jsonb || jsonb_build_object('quotaBefore', jsonb_build_object(
+          'cpu', before.quota_cpu_milli / 1000::float8, 'memoryMiB', before.quota_memory_mib,
+          'diskGiB', before.quota_disk_gib, 'networkMbps', before.quota_network_mbps)))
+      FROM changed, before
     ), now AS (
       SELECT * FROM changed UNION ALL SELECT * FROM before WHERE NOT EXISTS (SELECT FROM changed)
     )

@@ -168,7 +168,9 @@ export class TenantsService {
       });
       await this.audit.append(tx, actor, 'tenant.set', `tenant/${row.name}`, id, {
         quota,
+        quotaBefore: quota && auditedQuota(before),
         devices,
+        devicesBefore: devices && deviceQuotaOf(before),
         weight,
         allowedDvos,
       });
@@ -311,6 +313,12 @@ export function quotaOf(row: Tenant): Record<keyof ResourceAmounts, number | nul
     diskGiB: row.quotaDiskGiB,
     networkMbps: row.quotaNetworkMbps,
   };
+}
+
+/** A quota as the audit log has it, in the units of the API; null is no limit. */
+function auditedQuota(row: Tenant): Record<keyof Amounts, number | null> {
+  const { cpuMilli, ...others } = quotaOf(row);
+  return { cpu: cpuMilli === null ? null : cpuMilli / 1000, ...others };
 }
 
 function quotaColumns({ cpu, memoryMiB, diskGiB, networkMbps }: Quota) {

@@ -51,6 +51,6 @@ export async function requireOwnsNothing(tx: Transaction, { id, name }: Named): 
   const more = rows.length > MAX_NAMED ? msg` and ${rows.length - MAX_NAMED} more` : '';
   throw new DrvsError('StateConflict', msg`${name} owns ${drvms.join(', ')}${more}`, {
     hint: msg`Give each DRVM to someone else (\`drvs drvm owner ${drvms[0]} USER\`) or delete it, then try again.`,
-    details: { drvms },
+    details: { reason: 'owns-drvms', drvms },
   });
 }

@@ -3,10 +3,9 @@ import { Get, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
-import { PageQuery } from '../http/paging.js';
 import { ParsedBody, ParsedQuery } from '../http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController } from '../openapi/endpoint.js';
-import { AuditService } from './audit.service.js';
+import { AuditQuery, AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
 @RestController('api/v1/audit', 'audit')
@@ -18,8 +17,8 @@ export class AuditController {
 
   @Get()
   @Endpoint({ summary: 'List audit log entries, newest first', response: pageResponse(AuditView) })
-  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<AuditView>> {
-    return this.audit.list(actor, page);
+  list(@CurrentActor() actor: Actor, @ParsedQuery(AuditQuery) query: AuditQuery): Promise<Page<AuditView>> {
+    return this.audit.list(actor, query);
   }
 
   @Post('archives')

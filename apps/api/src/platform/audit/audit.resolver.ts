@@ -1,6 +1,8 @@
 import { AuditArchiveView, AuditVerification, AuditView } from '@drvs/contracts';
 import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { z } from 'zod';
 import type { Actor } from '../access/actor.js';
+import { ParsedArgs } from '../graphql/arguments.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -10,7 +12,7 @@ import {
 } from '../graphql/connections.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
 import { jsonText, objectType } from '../graphql/derived-types.js';
-import { AuditService } from './audit.service.js';
+import { AuditFilter, AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
 const AuditEntry = objectType('AuditEntry', AuditView.extend({ details: jsonText() }));
@@ -37,8 +39,12 @@ export class AuditResolver {
   }
 
   @Query(() => AuditConnection, { name: 'audit', description: 'List audit log entries, newest first' })
-  async auditList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AuditEntry>> {
-    return connection(await this.audit.list(actor, pageQuery(args)), 'id', (entry) => ({
+  async auditList(
+    @Reader() actor: Actor,
+    @Args() args: ConnectionArgs,
+    @ParsedArgs(AuditFilter) filter: z.infer<typeof AuditFilter>,
+  ): Promise<Connection<AuditEntry>> {
+    return connection(await this.audit.list(actor, { ...pageQuery(args), ...filter }), 'id', (entry) => ({
       ...entry,
       details: JSON.stringify(entry.details),
     }));

@@ -5,12 +5,25 @@ import type { AuditEntry } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../access/actor.js';
 import { requirePermission } from '../access/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
-import { keyset, type PageQuery } from '../http/paging.js';
+import { keyset, PageQuery } from '../http/paging.js';
 import { auditDetails, storableText, type ViaToken } from './audit-details.js';
 
 const MAX_OBJECT_LENGTH = 512;
+const MAX_ID = 2n ** 63n - 1n;
 const APPEND = { name: 'audit-append', text: 'SELECT audit_append($1, $2, $3, $4::uuid, $5::jsonb)' };
 const DIGITS = z.string().regex(/^\d{1,18}$/);
+
+export const AuditFilter = z.object({
+  search: z
+    .string()
+    .max(200)
+    .optional()
+    .describe(
+      'Only entries with all these words in their UTC date, actor, action, object, department or details',
+    ),
+});
+export const AuditQuery = PageQuery.extend(AuditFilter.shape);
+export type AuditQuery = z.infer<typeof AuditQuery>;
 
 /** Who did what: a chain of hashes made by the database itself. */
 @Injectable()
@@ -73,10 +86,16 @@ export class AuditService {
   }
 
   /** The newest first. */
-  async list(actor: Actor, query: PageQuery): Promise<Page<AuditView>> {
+  async list(actor: Actor, query: AuditQuery): Promise<Page<AuditView>> {
     requirePermission(actor, 'audit:read');
     const page = keyset(query, 'id', 'desc', DIGITS.transform(BigInt));
-    const rows = await this.database.as(actor, (tx) => tx.auditEntry.findMany(page.args));
+    const words = query.search?.match(/\S+/g);
+    const rows = await this.database.as(actor, async (tx) => {
+      const where = words
+        ? { id: { in: await idsWith(tx, words, page.where.id?.lt, page.args.take) } }
+        : page.where;
+      return tx.auditEntry.findMany({ ...page.args, where });
+    });
     return page.of(rows, viewOf);
   }
 
@@ -107,6 +126,23 @@ export class AuditService {
       archivedHash: row?.archived ? row.anchor : null,
     };
   }
+}
+
+/** The newest entries before an id that contain all the words, in any case. */
+async function idsWith(
+  tx: Transaction,
+  words: string[],
+  before: bigint | undefined,
+  limit: number,
+): Promise<bigint[]> {
+  const patterns = words.map((word) => `%${word.replace(/[\\%_]/g, '\\$&')}%`);
+  const rows = await tx.$queryRaw<{ id: bigint }[]>`
+    SELECT id FROM audit_entry
+    WHERE id < ${before ?? MAX_ID}::bigint
+      AND concat_ws(' ', to_char(at AT TIME ZONE 'UTC', 'YYYY-MM-DD'), actor, action, object, tenant, details::text)
+        ILIKE ALL (${patterns}::text[])
+    ORDER BY id DESC LIMIT ${limit}`;
+  return rows.map(({ id }) => id);
 }
 
 function valuesOf(

@@ -37,6 +37,7 @@ export class SiteService {
       announcement: await this.settings.get('site.announcement'),
       supportUrl: await this.settings.get('site.supportUrl'),
       maintenanceAt: maintenance!.at?.toISOString() ?? null,
+      sendsMail: (await this.settings.get('mail.smtp')) !== null,
       ...(await this.defaultDvos()),
       ...concerns!,
     };
