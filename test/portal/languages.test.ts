@@ -1,6 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EVENT_DATA, type EventKind, MIGRATION_CHECKS, OPERATION_KINDS } from '@drvs/contracts';
+import {
+  ALERT_METRICS,
+  EVENT_DATA,
+  type EventKind,
+  MIGRATION_CHECKS,
+  OPERATION_KINDS,
+} from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
 import { SETTING_KEYS } from '../../apps/api/src/platform/settings/settings.js';
 
@@ -71,6 +77,7 @@ describe('Codes in other languages than English', () => {
   it.each([
     ['jobs.reasons', jobReasons.map(([, reason]) => reason)],
     ['migrate.checks', MIGRATION_CHECKS],
+    ['alerts.metrics', ALERT_METRICS],
     ['operation.kinds', OPERATION_KINDS],
     // The screen of backups has fields of its own for these.
     ['settings.names', SETTING_KEYS.filter((key) => !key.startsWith('backup.'))],
@@ -86,6 +93,12 @@ describe('The languages of the portal', () => {
     Object.entries(value).flatMap(([name, inside]) =>
       typeof inside === 'string' ? [`${path}${name}`] : keysOf(inside as object, `${path}${name}.`),
     );
+
+  it.each(['en', 'es'])('%s tells nobody at sign-in about the launcher, and says department', (language) => {
+    const messages = read(`apps/portal/src/messages/${language}.json`);
+    expect(JSON.stringify(JSON.parse(messages).login)).not.toContain('drvs up');
+    expect(messages.match(/": ".* tenants?\b.*/g)).toBeNull();
+  });
 
   it('have the same messages, except the translations of API texts', () => {
     const [en, es] = ['en', 'es'].map((language) =>

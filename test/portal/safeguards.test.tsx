@@ -16,7 +16,7 @@ import { OperationActions } from '../../apps/portal/src/parts/operation-actions.
 import { Shortcuts } from '../../apps/portal/src/shell/shortcuts.js';
 import { PENDING } from './support/fixture-api.js';
 import { aDepartment, aDrvm, aProcess, ofDrvmScreen } from './support/fixtures.js';
-import { fill, screen, show, user, waitFor, within } from './support/show.js';
+import { fill, openMenu, screen, show, user, waitFor, within } from './support/show.js';
 
 const ends = { onClose() {}, onDone() {} };
 const press = async (name: string | RegExp) => user.click(await screen.findByRole('button', { name }));
@@ -134,10 +134,7 @@ describe('the portal asks before', () => {
 
   it('it stops a DRVM, and lists its processes', async () => {
     const api = await showDrvm({ stopDrvm: PENDING });
-    // This DOM has no popovers.
-    const menu = await screen.findByRole('menu', { hidden: true });
-    menu.hidePopover = () => {};
-    menu.dispatchEvent(Object.assign(new Event('toggle'), { newState: 'open' }));
+    await openMenu();
     await user.click(await screen.findByText('Stop'));
     await screen.findByText('7 · beto · /bin/primes');
     expect(api.callsOf('stopDrvm')).toEqual([]);

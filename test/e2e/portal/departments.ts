@@ -162,7 +162,7 @@ export function departmentTests() {
     expect(await page.getByRole('link', { name: 'Settings' }).count()).toBe(0);
     // The department is told who looked.
     await visit(page, `${stack.url}/activity?view=audit`);
-    await page.getByRole('row', { name: /user\/supra auth\.view-as tenant\/quimica/ }).waitFor();
+    await page.getByRole('row', { name: /user\/supra auth\.view-as Department quimica/ }).waitFor();
     await page
       .getByText(/^admin · [0-9a-f]{16}$/)
       .first()

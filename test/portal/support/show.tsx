@@ -31,6 +31,13 @@ export async function fill(field: HTMLElement, text: string): Promise<void> {
   if (text !== '') await user.paste(text);
 }
 
+/** Opens the page's only menu. This DOM has no popovers. */
+export async function openMenu(): Promise<void> {
+  const menu = await screen.findByRole('menu', { hidden: true });
+  menu.hidePopover = () => {};
+  menu.dispatchEvent(Object.assign(new Event('toggle'), { newState: 'open' }));
+}
+
 interface Setting {
   api?: Fixtures;
   /** Every role but the supra-administrator belongs to the department `quimica`. */

@@ -1,8 +1,8 @@
 import { graphql } from './document';
 
 export const AuditQuery = graphql(`
-  query Audit($first: Int, $after: String) {
-    log: audit(first: $first, after: $after) {
+  query Audit($first: Int, $after: String, $search: String) {
+    log: audit(first: $first, after: $after, search: $search) {
       nodes {
         id
         at

@@ -194,6 +194,7 @@ export const PreviewDrainMutation = graphql(`
         reasons {
           what
           reason
+          reasonText
           rule
           advice
         }

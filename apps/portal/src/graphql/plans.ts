@@ -47,7 +47,9 @@ graphql(`
     rejected {
       what
       reason
+      reasonText
       rule
+      advice
     }
   }
 `);

@@ -45,6 +45,7 @@ export const RunScheduleMutation = graphql(`
       id
       lastOutcome
       lastDetail
+      lastDetailText
     }
   }
 `);

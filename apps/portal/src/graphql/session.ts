@@ -20,6 +20,7 @@ export const SiteQuery = graphql(`
       announcement
       supportUrl
       maintenanceAt
+      sendsMail
       defaultDvos
       lacksLinux
       teaches

@@ -59,7 +59,7 @@ export function DrainPreview({
 function DrvmRow({ drvm }: { drvm: Drvm }): ReactNode {
   const t = useTranslations('nodeActions.preview');
   const { duration } = useAmounts();
-  const { reason: inWords } = useWords();
+  const { rejection: inWords } = useWords();
   const translate = useErrorText();
   const tasks = drvm.tasks.toSorted(
     (a, b) => Number(!!a.to) - Number(!!b.to) || Number(a.isSaved) - Number(b.isSaved),
@@ -78,8 +78,8 @@ function DrvmRow({ drvm }: { drvm: Drvm }): ReactNode {
               ? t(drvm.parking === 'suspend' ? 'suspended' : 'parked')
               : t('moves', { nodes: drvm.to.join(', ') || '–' })}
         </Tag>
-        {drvm.reasons.map(({ what, reason, rule }) => (
-          <Note key={`${what}/${reason}`}>{inWords(reason, rule)}</Note>
+        {drvm.reasons.map((each) => (
+          <Note key={`${each.what}/${each.reason}`}>{inWords(each)}</Note>
         ))}
         {drvm.savedJobs.slice(0, MAX_TASKS_SHOWN).map((job) => (
           <Note key={job.job}>{t('savedJob', { ...job, job: String(job.job) })}</Note>

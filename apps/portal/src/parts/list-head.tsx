@@ -8,16 +8,19 @@ export function ListHead({
   title,
   create,
   onCreate,
+  isCreating,
 }: {
   title: string;
   create: string;
   onCreate: (() => void) | false;
+  /** For an action without a dialog: the button takes no second click meanwhile. */
+  isCreating?: boolean;
 }) {
   return (
     <Group justify="space-between">
       <Heading>{title}</Heading>
       {onCreate && (
-        <ActionButton icon={IconPlus} size="xs" variant="light" onClick={onCreate}>
+        <ActionButton icon={IconPlus} size="xs" variant="light" loading={isCreating} onClick={onCreate}>
           {create}
         </ActionButton>
       )}

@@ -6,9 +6,13 @@ import { useErrorWords } from './use-error-words';
 /** No component renders a notice: hence the language is read from the document. */
 const CLOSE: Record<Locale, string> = { en: 'Close', es: 'Cerrar' };
 
-/** A failed action, shown beside what the user was doing; nothing typed is lost. */
-export function notifyFailure(title: string, error: CombinedError): void {
-  show({ color: 'red', title, message: <Failure error={error} />, autoClose: 15_000 });
+/**
+ * A failed action, shown beside what the user was doing; nothing typed is lost.
+ * @param cause the API's refusal, or the reason in a response that reports a failure
+ */
+export function notifyFailure(title: string, cause: CombinedError | string): void {
+  const message = typeof cause === 'string' ? cause : <Failure error={cause} />;
+  show({ color: 'red', title, message, autoClose: 15_000 });
 }
 
 /** Awaits a request, then shows its error under the title `failed`, or else the notice `done`, if any. */

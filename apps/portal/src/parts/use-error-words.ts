@@ -102,14 +102,17 @@ export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords
   ];
 
   const inWords = (error: ApiError): ErrorWords => {
-    const { code, message } = error;
+    const { code } = error;
     const details = (error.details ?? {}) as Details;
-    const texts = textsOf(error).map(translate).map(forViewer);
+    const sent = textsOf(error).map(translate).map(forViewer);
+    // The API's hint names commands; this one names the portal's own controls.
+    const remedy = [details.reason, code].map((key) => `remedies.${key}`).find((key) => general.has(key));
+    const texts = remedy ? [sent[0]!, general(remedy)] : sent;
     // The hint of a failed validation is for programmers, and its message repeats the name of the field.
     const fault = details.faults?.[0]?.text;
     const inOneLine = (all: string[]): string => (fault ? translate(fault) : all.map(sentence).join(' '));
     if (!t.has(`errors.${code}`))
-      return { code, title: message, more: texts.slice(1), atField: inOneLine(texts) };
+      return { code, title: sent[0]!, more: texts.slice(1), atField: inOneLine(texts) };
     const own = t.has(`hints.${code}`)
       ? [t(`hints.${code}`, { reason: details.reason ?? '' })]
       : lines(details);

@@ -1,4 +1,7 @@
+import type { Localizable } from '@drvs/contracts/localizable';
 import { useTranslations } from 'next-intl';
+import { useErrorText } from '@/i18n/use-error-text';
+import { useLocalTimes } from '@/i18n/use-local-times';
 import { useAmounts } from './amounts';
 import { useMoment } from './use-moment';
 
@@ -12,6 +15,18 @@ interface ClusterEvent {
   node?: string | null;
 }
 
+/** What a planner decided against, and why. */
+export interface Rejection {
+  what: string;
+  reason: string;
+  reasonText?: Localizable | null;
+  rule?: string | null;
+  advice?: string | null;
+}
+
+/** A planner's advice has the CLI's commands in parentheses. */
+const COMMANDS = / \(`[^()]*`\)/g;
+
 /**
  * The API's English texts in the reader's language: by its code, with the data that it gives beside. The messages
  * `apiTexts` hold the translations; English has none, and a text without one is shown as it came.
@@ -21,10 +36,16 @@ export function useWords() {
   const tKinds = useTranslations('operation.kinds');
   const { bytes, duration } = useAmounts();
   const moment = useMoment();
+  const translate = useErrorText();
+  const inLocalTime = useLocalTimes();
 
   const named = (key: string, english: string): string => (t.has(key) ? t(key) : english);
   const reason = (english: string, code?: string | null): string =>
     code ? named(`reasons.${code}`, english) : english;
+  const rejection = ({ reason: english, reasonText, rule, advice }: Rejection): string => {
+    const why = reasonText ? translate(reasonText) : reason(english, rule);
+    return advice ? `${why} – ${translate(advice).replace(COMMANDS, '')}` : why;
+  };
   const cannotLeave = (stay: { reason: string; node: string; rule?: string | null }): string =>
     t.has('cannotLeave')
       ? [t('cannotLeave', { node: stay.node }), reason('', stay.rule)].filter(Boolean).join(': ')
@@ -41,7 +62,7 @@ export function useWords() {
 
   const event = ({ kind, text, data, tenant, drvm, node }: ClusterEvent): string => {
     const key = `events.${kind}`;
-    if (!t.has(key)) return text;
+    if (!t.has(key)) return inLocalTime(text);
     const values: Record<string, string | number | null | undefined> = { tenant, drvm, node };
     for (const [name, value] of Object.entries(JSON.parse(data) as Record<string, string | number>))
       values[name] = WORDS[name]?.(value as never) ?? value;
@@ -49,8 +70,8 @@ export function useWords() {
     const pieces = [t.raw(key)].flat().filter(Array.isArray) as string[][];
     const wanted = pieces.map(([name]) => values[name ?? '']);
     // One that was recorded before its kind had these data.
-    if (wanted.some((value) => value === null || value === undefined)) return text;
+    if (wanted.some((value) => value === null || value === undefined)) return inLocalTime(text);
     return t(key, values as Record<string, string | number>);
   };
-  return { reason, cannotLeave, event, named };
+  return { reason, rejection, cannotLeave, event, named };
 }

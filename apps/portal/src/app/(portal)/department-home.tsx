@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Group, Paper, SimpleGrid, Stack } from '@mantine/core';
+import { Anchor, Group, Paper, SimpleGrid, Skeleton, Stack } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { DrvmsQuery as QueryData } from '@/gen/graphql';
 import { FiringAlertsQuery } from '@/graphql/alerts';
@@ -42,13 +42,17 @@ export default function DepartmentHome({ used }: { used: Record<Metric, number> 
           return (
             <Paper key={metric} className="card" p="md" radius="md">
               <Strong mb={6}>{tCluster(`metrics.${metric}`)}</Strong>
-              <Meter
-                metric={metric}
-                label={t(quota === null ? 'usedHeld' : 'usedHeldQuota')}
-                capacity={quota ?? held}
-                allocated={quota === null ? undefined : held}
-                used={used[metric]}
-              />
+              {department ? (
+                <Meter
+                  metric={metric}
+                  label={t(quota === null ? 'usedHeld' : 'usedHeldQuota')}
+                  capacity={quota ?? held}
+                  allocated={quota === null ? undefined : held}
+                  used={used[metric]}
+                />
+              ) : (
+                <Skeleton h={30} />
+              )}
             </Paper>
           );
         })}

@@ -17,7 +17,8 @@ const colorOf = (action: string): string => COLORS.find(([pattern]) => pattern.t
 
 function valueInWords(value: unknown): string {
   if (Array.isArray(value)) return value.map(valueInWords).join(', ');
-  if (typeof value !== 'object' || value === null) return String(value);
+  if (value === null) return '–';
+  if (typeof value !== 'object') return String(value);
   return Object.entries(value)
     .map(([name, inside]) => `${name} ${valueInWords(inside)}`)
     .join(', ');
@@ -38,6 +39,7 @@ export default function AuditLog() {
   return (
     <LogList
       query={AuditQuery}
+      isSearchedByApi
       heads={[t('at'), t('who'), t('action'), t('object'), t('details')]}
       columns={({ at, actor, action, object, tenant, details, tokenId, tokenOwner }) => ({
         at,

@@ -20,6 +20,7 @@ import { MenuItem } from '@/parts/menu';
 import { Meter } from '@/parts/meter';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
+import { Detail } from '@/parts/small';
 import { Trouble } from '@/parts/trouble';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
@@ -36,6 +37,7 @@ type Asked =
   | { about: 'remove-department' | 'dvos'; department: DepartmentFieldsFragment }
   | { about: 'user' };
 
+const REFRESH_MS = 5_000;
 const usersOf = ({ users }: People) => users;
 
 /** Departments with what they may have and what they hold, and the people of each. */
@@ -44,7 +46,7 @@ export function DepartmentsScreen() {
   const tCluster = useTranslations('cluster');
   const { amount } = useAmounts();
   const viewer = useViewer();
-  const quotas = usePolledQuery({ query: QuotasQuery });
+  const quotas = usePolledQuery({ query: QuotasQuery }, REFRESH_MS);
   const users = useAllPages(PeopleQuery, usersOf);
   const { data } = quotas;
   const error = quotas.error ?? users.error;
@@ -122,6 +124,9 @@ export function DepartmentsScreen() {
                       <Text size="sm" className="numeric">
                         {t('noQuota', { amount: amount(metric, department.used[metric]) })}
                       </Text>
+                    )}
+                    {typeof quota === 'number' && department.used[metric] > quota && (
+                      <Detail>{t('aboveQuota')}</Detail>
                     )}
                   </td>
                 );

@@ -8,6 +8,7 @@ import { useMutation } from 'urql';
 import type { DepartmentFieldsFragment, QuotaRequestFieldsFragment } from '@/gen/graphql';
 import { QuotaRequestsQuery, WithdrawQuotaRequestMutation } from '@/graphql/quota-requests';
 import { METRICS, useAmounts } from '@/parts/amounts';
+import { Awaited } from '@/parts/awaited';
 import { ActionButton } from '@/parts/buttons';
 import { ListTable } from '@/parts/list-table';
 import { notifyOutcome } from '@/parts/notify';
@@ -35,7 +36,7 @@ export function QuotaRequests({
   const { amount } = useAmounts();
   const viewer = useViewer();
   const [isAsking, setAsking] = useState(false);
-  const { data, refresh } = usePolledQuery(
+  const { data, error, refresh } = usePolledQuery(
     { query: QuotaRequestsQuery, variables: { first: SHOWN } },
     REFRESH_MS,
   );
@@ -60,7 +61,9 @@ export function QuotaRequests({
           </ActionButton>
         )}
       </Group>
-      {requests.length === 0 ? (
+      {!data ? (
+        <Awaited error={error} onRetry={refresh} height={24} />
+      ) : requests.length === 0 ? (
         <Note>{isSupra ? t('none') : t('noneOwn')}</Note>
       ) : (
         <ListTable

@@ -34,21 +34,37 @@ type Report = Energy['energy'];
 /** What is drawn now, what was used and saved, for whom, and what would save more. */
 export function EnergyScreen() {
   const t = useTranslations('energy');
-  const { watts, kWh } = useEnergyWords();
   const viewer = useViewer();
-  const format = useFormatter();
   const { data, error, refresh } = usePolledQuery({ query: EnergyQuery }, REFRESH_MS);
 
   if (!data) return <Awaited error={error} onRetry={refresh} height={320} />;
-  const { now, today, month, gramsCO2PerKWh } = data.energy;
-  const kilograms = (energy: number) =>
-    format.number((energy * gramsCO2PerKWh) / 1000, { maximumFractionDigits: 1 });
   return (
     <Stack gap="lg">
-      <ScreenHead title={t('title')} what={t('what')}>
+      <ScreenHead title={t('title')} what={t(seesPower(viewer) ? 'what' : 'whatOwn')}>
         <KioskButton />
       </ScreenHead>
       {error && <Trouble error={error} onRetry={refresh} />}
+      {seesPower(viewer) ? <ClusterTotals report={data.energy} /> : <DepartmentTotals report={data.energy} />}
+      {seesPower(viewer) && <Recommendations />}
+      <ByNode nodes={data.energy.nodes} />
+      <ByDepartment report={data.energy} />
+      {seesPower(viewer) && <PlannerPanel />}
+    </Stack>
+  );
+}
+
+function useKilograms({ gramsCO2PerKWh }: Report): (kWh: number) => string {
+  const format = useFormatter();
+  return (kWh) => format.number((kWh * gramsCO2PerKWh) / 1000, { maximumFractionDigits: 1 });
+}
+
+function ClusterTotals({ report }: { report: Report }) {
+  const t = useTranslations('energy');
+  const { watts, kWh } = useEnergyWords();
+  const kilograms = useKilograms(report);
+  const { now, today, month, gramsCO2PerKWh } = report;
+  return (
+    <>
       <SimpleGrid cols={{ base: 1, xs: 2, lg: 4 }}>
         <Figure
           name={t('now')}
@@ -80,11 +96,23 @@ export function EnergyScreen() {
         {gramsCO2PerKWh > 0 &&
           t('co2', { used: kilograms(month.kWh), saved: kilograms(month.savedKWh), grams: gramsCO2PerKWh })}
       </Text>
-      {seesPower(viewer) && <Recommendations />}
-      <ByNode nodes={data.energy.nodes} />
-      <ByDepartment report={data.energy} />
-      {seesPower(viewer) && <PlannerPanel />}
-    </Stack>
+    </>
+  );
+}
+
+/** The API gives a department only its share of the energy, and nothing about nodes or savings. */
+function DepartmentTotals({ report }: { report: Report }) {
+  const t = useTranslations('energy');
+  const { kWh } = useEnergyWords();
+  const kilograms = useKilograms(report);
+  const emitted = (energy: number) =>
+    report.gramsCO2PerKWh > 0 ? t('emitted', { kilograms: kilograms(energy) }) : '';
+  return (
+    <SimpleGrid cols={{ base: 1, xs: 2 }}>
+      {(['today', 'month'] as const).map((span) => (
+        <Figure key={span} name={t(span)} value={kWh(report[span].kWh)} detail={emitted(report[span].kWh)} />
+      ))}
+    </SimpleGrid>
   );
 }
 

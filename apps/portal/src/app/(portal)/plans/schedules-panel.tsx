@@ -17,7 +17,7 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { notifyOutcome } from '@/parts/notify';
+import { notifyDone, notifyFailure, notifyOutcome } from '@/parts/notify';
 import { MenuCell } from '@/parts/row-menu';
 import { Detail, Note } from '@/parts/small';
 import { useMoment } from '@/parts/use-moment';
@@ -49,6 +49,14 @@ export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) 
   const schedules = data?.schedules.nodes;
   const report = (asked: Promise<{ error?: CombinedError }>, notice: string) =>
     notifyOutcome(asked, t('failed'), notice).then(refresh);
+  const runNow = async (name: string): Promise<void> => {
+    const { data: response, error: refusal } = await run({ name });
+    const { lastOutcome, lastDetailText, lastDetail = '' } = response?.runSchedule ?? {};
+    const detail = translate(lastDetailText ?? lastDetail);
+    if (refusal || lastOutcome === 'refused') notifyFailure(t('notRun', { name }), refusal ?? detail);
+    else notifyDone(t(lastOutcome === 'nothing-to-do' ? 'hadNothingToDo' : 'ran', { name }), detail);
+    refresh();
+  };
   return (
     <>
       <ListHead title={t('title')} create={t('create')} onCreate={mayChange && (() => setMaking(true))} />
@@ -95,10 +103,7 @@ export default function SchedulesPanel({ nodes }: { nodes: readonly string[] }) 
                 </td>
                 {mayChange && (
                   <MenuCell label={t('actionsOf', { name })}>
-                    <MenuItem
-                      icon={IconPlayerSkipForward}
-                      onClick={() => report(run({ name }), t('ran', { name }))}
-                    >
+                    <MenuItem icon={IconPlayerSkipForward} onClick={() => runNow(name)}>
                       {t('run')}
                     </MenuItem>
                     <MenuItem

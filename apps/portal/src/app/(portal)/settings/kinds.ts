@@ -62,6 +62,7 @@ export type Setting =
   | { kind: 'number'; value: number }
   | { kind: 'url'; value: string | null }
   | { kind: 'text'; value: string | null }
+  | { kind: 'list'; value: string[] }
   | { kind: 'dvos'; value: string }
   | { kind: 'switch'; value: boolean }
   | { kind: 'rate'; value: Rate | null }
@@ -71,6 +72,8 @@ export type Setting =
   | { kind: 'directory'; value: Directory | null }
   | { kind: 'addresses'; value: AddressRange | null }
   | { kind: 'json'; value: unknown };
+
+const LISTS = ['images.registries', 'environments.channels', 'environments.sourceHosts'];
 
 /** @param json the value as the API gives it. What a newer API has is shown and edited as JSON. */
 export function settingOf(key: string, json: string): Setting {
@@ -102,5 +105,6 @@ export function settingOf(key: string, json: string): Setting {
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };
   if (typeof value === 'number') return { kind: 'number', value };
   if (typeof value === 'boolean') return { kind: 'switch', value };
+  if (LISTS.includes(key)) return { kind: 'list', value: value as string[] };
   return { kind: 'json', value };
 }

@@ -1,13 +1,4 @@
-import {
-  JsonInput,
-  NativeSelect,
-  PasswordInput,
-  SimpleGrid,
-  Stack,
-  Switch,
-  Textarea,
-  TextInput,
-} from '@mantine/core';
+import { NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ChangeEvent, useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
@@ -66,6 +57,8 @@ export function SettingFields({
           data-autofocus
         />
       );
+    case 'list':
+      return <ListField items={setting.value} onChange={(value) => onChange({ kind: 'list', value })} />;
     case 'dvos':
       return (
         <NativeSelect
@@ -156,6 +149,12 @@ function RateFields({ rate, onChange }: { rate: Rate | null; onChange: (rate: Ra
   );
 }
 
+/** A standard port follows the switch; any other stays. */
+function withImplicitTls(smtp: Smtp, secure: boolean): Smtp {
+  const [from, to] = secure ? [587, 465] : [465, 587];
+  return { ...smtp, secure, port: smtp.port === from ? to : smtp.port };
+}
+
 /** The password is typed again with whatever else is changed: the one that is kept is not known here. */
 function SmtpFields({
   smtp,
@@ -231,10 +230,17 @@ function SmtpFields({
             />
           </SimpleGrid>
           <Switch
-            label={t('smtp.requireTls')}
-            checked={smtp.requireTls ?? false}
-            onChange={(event) => onChange({ ...smtp, requireTls: event.currentTarget.checked })}
+            label={t('smtp.secure')}
+            checked={smtp.secure ?? false}
+            onChange={(event) => onChange(withImplicitTls(smtp, event.currentTarget.checked))}
           />
+          {!smtp.secure && (
+            <Switch
+              label={t('smtp.requireTls')}
+              checked={smtp.requireTls ?? false}
+              onChange={(event) => onChange({ ...smtp, requireTls: event.currentTarget.checked })}
+            />
+          )}
         </>
       )}
     </Stack>
@@ -317,22 +323,39 @@ function ProviderFields({
   );
 }
 
+function ListField({ items, onChange }: { items: string[]; onChange: (items: string[]) => void }) {
+  const t = useTranslations('settings');
+  return (
+    <Textarea
+      label={t('value')}
+      description={t('onePerLine')}
+      rows={5}
+      defaultValue={items.join('\n')}
+      onChange={(event) => onChange(event.currentTarget.value.split(/[\s,]+/).filter(Boolean))}
+      data-autofocus
+    />
+  );
+}
+
 function JsonField({ value, onChange }: { value: unknown; onChange: (value: unknown) => void }) {
   const t = useTranslations('settings');
-  const [text, setText] = useState(() => JSON.stringify(value, null, 2));
+  const [error, setError] = useState('');
   return (
-    <JsonInput
+    <Textarea
       label={t('value')}
-      validationError={t('notJson')}
-      autosize
-      value={text}
-      onChange={(typed) => {
-        setText(typed);
+      error={error}
+      rows={8}
+      styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
+      defaultValue={JSON.stringify(value, null, 2)}
+      onChange={({ currentTarget: field }) => {
         try {
-          onChange(JSON.parse(typed));
+          onChange(JSON.parse(field.value));
+          field.setCustomValidity('');
         } catch {
-          // The field shows the error.
+          // The form would otherwise save the last value that was valid.
+          field.setCustomValidity(t('notJson'));
         }
+        setError(field.validationMessage);
       }}
     />
   );

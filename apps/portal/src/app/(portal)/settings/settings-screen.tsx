@@ -128,6 +128,7 @@ function useValueWords(): (setting: Setting) => string {
     if (kind === 'switch') return t(value ? 'yes' : 'no');
     if (value === null) return t('none');
     if (kind === 'url' || kind === 'text' || kind === 'dvos') return value;
+    if (kind === 'list') return value.join(', ') || t('none');
     if (kind === 'applications') return value.map(({ title }) => title).join(', ') || t('none');
     if (kind === 'rate') return t('rate', { ...value });
     if (kind === 'smtp') return `${value.host}:${value.port}`;

@@ -41,8 +41,9 @@ const MINUTE_S = 60;
 export default function RuleDialog({
   rule,
   webhooks,
+  lacksMail,
   ...ends
-}: DialogEnds & { rule: Rule | null; webhooks: readonly Webhook[] }) {
+}: DialogEnds & { rule: Rule | null; webhooks: readonly Webhook[]; lacksMail: boolean }) {
   const t = useTranslations('alertRules');
   const tAlerts = useTranslations('alerts');
   const metricWords = useMetricWords();
@@ -142,7 +143,7 @@ export default function RuleDialog({
       <TextInput
         label={t('mailTo')}
         name="mailTo"
-        description={t('mailToHint')}
+        description={t(lacksMail ? 'noMailServer' : 'mailToHint')}
         defaultValue={rule?.mailTo.join(', ')}
       />
       {own.length > 0 && (

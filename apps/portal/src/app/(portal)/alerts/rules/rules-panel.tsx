@@ -1,4 +1,4 @@
-import { Text } from '@mantine/core';
+import { Alert, Text } from '@mantine/core';
 import { IconBell, IconBellOff, IconPencil, IconTrash } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
@@ -6,6 +6,7 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { AlertRulesQuery as KnownRules, WebhooksQuery as KnownWebhooks } from '@/gen/graphql';
 import { AlertRulesQuery, ChangeAlertRuleMutation, DeleteAlertRuleMutation } from '@/graphql/alert-rules';
+import { SiteQuery } from '@/graphql/session';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { byName } from '@/parts/by-name';
@@ -33,6 +34,8 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
   const { duration } = useAmounts();
   const metricWords = useMetricWords();
   const { data, error, refresh } = usePolledQuery({ query: AlertRulesQuery, variables: { first: SHOWN } });
+  const site = usePolledQuery({ query: SiteQuery, requestPolicy: 'cache-and-network' }).data?.site;
+  const lacksMail = site?.sendsMail === false;
   const [changed, setChanged] = useState<{ rule: Rule | null } | null>(null);
   const [removed, setRemoved] = useState<Rule | null>(null);
   const [, change] = useMutation(ChangeAlertRuleMutation);
@@ -53,6 +56,9 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
         create={t('create')}
         onCreate={mayChange && (() => setChanged({ rule: null }))}
       />
+      {lacksMail && rules?.some(({ enabled, mailTo }) => enabled && mailTo.length > 0) && (
+        <Alert color="orange">{t('noMailServer')}</Alert>
+      )}
       {!rules ? (
         <Awaited error={error} onRetry={refresh} height={240} />
       ) : rules.length === 0 ? (
@@ -112,6 +118,7 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
         <RuleDialog
           rule={changed.rule}
           webhooks={webhooks}
+          lacksMail={lacksMail}
           onClose={() => setChanged(null)}
           onDone={refresh}
         />

@@ -50,13 +50,14 @@ export function WebhooksPanel({
     const response = data?.testWebhook;
     if (error) notifyFailure(t('failed'), error);
     else if (response?.delivered) notifyDone(t('delivered', { time: duration(response.milliseconds) }));
-    else notifyDone(t('notDelivered'), translate(response?.errorText ?? response?.error ?? ''));
+    else notifyFailure(t('notDelivered'), translate(response?.errorText ?? response?.error ?? ''));
   };
   const done = (asked: Promise<{ error?: CombinedError }>) =>
     notifyOutcome(asked, t('failed')).then(onChanged);
-  const stateOf = ({ enabled, dead, pending }: Webhook) => {
+  const stateOf = ({ enabled, dead, pending, lastSuccessAt }: Webhook) => {
     if (!enabled) return t('isOff');
-    return dead + pending === 0 ? t('isWell') : t('behind', { dead, pending });
+    if (dead + pending > 0) return t('behind', { dead, pending });
+    return t(lastSuccessAt ? 'isWell' : 'isUnused');
   };
   return (
     <>

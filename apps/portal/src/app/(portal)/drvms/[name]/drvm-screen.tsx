@@ -135,7 +135,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           />
         ))}
       </SimpleGrid>
-      {kind?.guests && drvm.state !== 'stopped' && (
+      {kind?.guests && isUp && (
         <GuestsPanel drvm={drvm.id} mayUse={mayRun}>
           {mayManage && drvm.shutdownSeconds && (
             <GuestShutdown drvm={drvm.id} seconds={drvm.shutdownSeconds} onStop={setOperation} />

@@ -35,12 +35,12 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
     pause: !isUp,
   });
   const [asked, setAsked] = useState<{ name: string; action: 'restore' | 'delete' }>();
-  const [, create] = useMutation(CreateSnapshotMutation);
+  const [creating, create] = useMutation(CreateSnapshotMutation);
   const [, restore] = useMutation(RestoreSnapshotMutation);
   const [, remove] = useMutation(DeleteSnapshotMutation);
   const take = async () => {
     const result = await create({ drvm }, UNTIL_DONE);
-    if (result.error) notifyFailure(t('failed'), result.error);
+    if (result.error) notifyFailure(t('snapshots.failed'), result.error);
     const { warnings, warningTexts } = result.data?.createSnapshot ?? {};
     for (const warning of warningTexts ?? warnings ?? []) notifyWarning(translate(warning));
     refresh();
@@ -51,6 +51,7 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
         title={t('snapshots.title')}
         create={t('snapshots.create')}
         onCreate={mayChange && isUp && take}
+        isCreating={creating.fetching}
       />
       {!isUp || data?.snapshots.length === 0 ? (
         <Note>{t(isUp ? 'snapshots.none' : 'snapshots.notRunning')}</Note>
