@@ -1,9 +1,11 @@
+import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { generateKeyPair } from 'jose';
 import { LtiLoop } from '../../apps/api/src/lti/lti-loop.js';
 import { roleOf } from '../../apps/api/src/lti/platform-person.js';
 import { ApiClient } from '../support/api.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
+import { runInProcess } from '../support/in-process-command.js';
 import { startLtiPlatform } from '../support/lti-platform.js';
 
 const PASSWORD = 'seven quiet harbours';
@@ -338,12 +340,21 @@ describe('an existing account', () => {
     expect(await person.name()).toBeUndefined();
   });
 
+  test('that was connected by mistake is replaced once that connection has ended', async () => {
+    await addUser('hugo2');
+    const person = browser();
+    await person.click(moodle, byName.id, 'known');
+    (await (await signIn('hugo2'))('POST', '/lti/connections', { ticket: person.ticket() })).expect(200);
+    await person.click(moodle, byName.id, 'known');
+    expect(await person.name()).toBe('hugo2');
+  });
+
   test('that a file has enrolled is not removed by the platform', async () => {
     (await physics.post('/courses/known/sync', { file: btoa('username\nguest'), absent: 'keep' })).expect(
       200,
     );
     await sync('known');
-    expect(await names('known')).toEqual(['guest', 'hugo', 'ines@moodle']);
+    expect(await names('known')).toEqual(['guest', 'hugo', 'hugo2', 'ines@moodle']);
   });
 });
 
@@ -358,7 +369,8 @@ test("a link needs a teacher on both sides, and stays within that teacher's quot
   (await paz('POST', '/courses/known/lti', { ticket })).expect(403);
   (await physics.post('/courses/known/lti', { ticket })).expect(409);
   const waiting = browser();
-  await waiting.click(moodle, 'id-hugo', 'known');
+  moodle.people.known.push(student('paz'));
+  expect(await waiting.click(moodle, 'id-paz', 'known')).toBe('/lti');
   (await paz('POST', '/courses/own/lti', { ticket: waiting.ticket() })).expect(404);
   (await paz('POST', '/courses/own/lti', { ticket })).expect(200);
   expect((await paz('GET', '/courses/own/lti')).expect(200).link.notEnrolled).toMatchObject([
@@ -382,6 +394,19 @@ test('only a supra-administrator registers a platform, which then stays the same
   (await admin.delete('/lti/platforms/third')).expect(204);
   const { keys } = (await anybody.get('/lti/keys')).expect(200);
   expect(keys.map((key) => Object.keys(key).sort().join(' '))).toEqual(Array(2).fill('alg e kid kty n use'));
+});
+
+test('the command line gives a mark, and shows it until it is sent', async () => {
+  const environment = { DRVS_URL: site.api.url, DRVS_TOKEN: site.api.bootstrap.token };
+  const drvs = (line) => runInProcess(line.split(' '), tmpdir(), environment);
+  const give = (mark) => drvs(`assignment return moodle tp1 anam@moodle --mark ${mark}`);
+  expect((await give('7')).stderr).toContain('such as 7.5/10');
+  expect((await give('11/10')).stderr).toContain('cannot be above the highest');
+  expect((await give('7,5/10')).code).toBe(0);
+  expect((await drvs('lti show moodle')).stdout).toMatch(/anam@moodle +the mark of tp1/);
+  expect((await drvs('lti sync moodle')).code).toBe(0);
+  expect(moodle.scores.at(-1)).toMatchObject({ userId: 'id-anam', scoreGiven: 7.5 });
+  expect((await drvs('lti list')).stdout).toContain(canvas.clientId);
 });
 
 test.each([

@@ -5,7 +5,7 @@ import { ROOT, type Stack } from './stack.js';
 
 const MAX_DEPTH = 3;
 /** These wait for an end, or leave for another site. */
-const LEFT_OUT = /\/wait$|\/oidc|openapi/;
+const LEFT_OUT = /\/wait$|\/oidc|\/lti\/login|openapi/;
 
 const apiFile = (name) => readFileSync(`${ROOT}/apps/api/${name}`, 'utf8');
 

@@ -154,8 +154,11 @@ export class LaunchService {
       const { generation: userGeneration } = await userRepository.lock(tx, userId);
       await lockTenant(tx, course.tenantId);
       const known = (await knownUsers(tx, platformId, course.tenantId, [person.subject])).get(person.subject);
-      const own = await tx.ltiIdentity.findFirst({ where: { platformId, userId } });
-      if ((known && known.user.id !== userId) || (own && own.subject !== person.subject))
+      // A connection that a change of its account has ended can be replaced, so that a wrong one can be corrected.
+      const own = await tx.ltiIdentity.findFirst({
+        where: { platformId, userId, OR: [{ userGeneration: null }, { userGeneration }] },
+      });
+      if ((known?.isConfirmed && known.user.id !== userId) || (own && own.subject !== person.subject))
         throw new DrvsError(
           'AlreadyExists',
           msg`this account or this person of ${platform.name} is already connected to another`,
@@ -164,7 +167,7 @@ export class LaunchService {
           },
         );
       await spendTicket(tx, ticket);
-      await ltiRepository.removeIdentities(tx, platformId, [userId]);
+      await ltiRepository.removeIdentities(tx, platformId, [userId, known?.user.id ?? userId]);
       await ltiRepository.addIdentities(tx, [
         { platformId, userId, subject: person.subject, userGeneration },
       ]);

@@ -197,7 +197,8 @@ async function claimedKeys(
   const users = await tx.$queryRaw<{ name: string; email: string | null }[]>`
     SELECT name, email FROM app_user u
     WHERE tenant_id = ${tenantId}::uuid AND (name = ANY(${keys}::text[]) OR email = ANY(${keys}::text[]))
-      AND NOT EXISTS (SELECT FROM lti_identity WHERE user_id = u.id AND platform_id = ${platformId}::uuid)`;
+      AND NOT EXISTS (SELECT FROM lti_identity WHERE user_id = u.id AND platform_id = ${platformId}::uuid
+        AND coalesce(user_generation = u.generation, true))`;
   return new Set(users.flatMap(({ name, email }) => [name, email]));
 }
 
