@@ -428,7 +428,7 @@ describeWith('restic')('A backup', () => {
     const verified = (await admin.get(`/backups/${id}`)).expect(200);
     expect(verified.state).toBe('verified');
     const { location } = await restic();
-    const use = async (path) => (await admin.put('/backups/repository', { location: path })).expect(200);
+    const use = (path) => site.cluster.rest(site.admin, 'PUT', 'backups/repository', { location: path });
     expect((await use(`${location}-other`)).backups).toBe(0);
     expect((await use(`${location} `)).location).toBe(location);
     expect((await admin.get(`/backups/${id}`)).expect(200)).toEqual(verified);

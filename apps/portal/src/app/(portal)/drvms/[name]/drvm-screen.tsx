@@ -135,7 +135,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           />
         ))}
       </SimpleGrid>
-      {kind?.guests && isUp && (
+      {kind?.guests && drvm.state !== 'stopped' && drvm.state !== 'creating' && (
         <GuestsPanel drvm={drvm.id} mayUse={mayRun}>
           {mayManage && drvm.shutdownSeconds && (
             <GuestShutdown drvm={drvm.id} seconds={drvm.shutdownSeconds} onStop={setOperation} />
