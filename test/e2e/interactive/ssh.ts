@@ -26,6 +26,7 @@ export function sshTests() {
     shell.type(
       'nohup sleep 987 >/dev/null 2>&1 & echo $TERM $SSH_TTY; sh -c "echo up$((1+1)); exec sleep 99"\n',
     );
+    await shell.shows('Network: this DRVM');
     await shell.shows('xterm /dev/pts/');
     await shell.shows('up2');
     shell.type('\x03');

@@ -44,8 +44,12 @@ const SHOW_FOLDERS = `case $- in *i*) [ ! -d ${PROJECTS_FOLDER} ] || (
   done
 ) 2>/dev/null ;; esac
 `;
+/** Once for each terminal: shells that start from it do not inherit the variable. */
+const SHOW_NETWORK = `case $- in *i*) [ -z "\${DRVS_NETWORK_NOTICE-}" ] || echo "$DRVS_NETWORK_NOTICE" ;; esac
+unset DRVS_NETWORK_NOTICE
+`;
 /** The end of /etc/profile. A home without a profile of its own gets what Debian's would do. */
-const LOGIN_SETUP = `${SHOW_FOLDERS}${DEFINE_COMMANDS}{ command -v __drvs_keep >/dev/null && __drvs_keep; } || [ ! -r ${ACTIVATION_SCRIPT} ] || . ${ACTIVATION_SCRIPT}
+const LOGIN_SETUP = `${SHOW_NETWORK}${SHOW_FOLDERS}${DEFINE_COMMANDS}{ command -v __drvs_keep >/dev/null && __drvs_keep; } || [ ! -r ${ACTIVATION_SCRIPT} ] || . ${ACTIVATION_SCRIPT}
 if [ -n "\${BASH_VERSION-}" ] && [ -r ~/.bashrc ] && [ ! -e ~/.bash_profile ] && [ ! -e ~/.bash_login ] && [ ! -e ~/.profile ]; then
   . ~/.bashrc
 fi

@@ -30,6 +30,7 @@ import {
 } from './applications.js';
 import { isReachable } from './listening.js';
 import { LOGIN_PORT, type LoginDeps, Logins, sessionCommand, sessionGreeting } from './logins.js';
+import { networkNotice } from './network-notice.js';
 
 /** A few streams get a large window. primary/primary-memory.ts accounts for the small ones. */
 const WINDOWS = { largeBytes: 512 * 1024, maxLarge: 16, smallBytes: 30 * 1024 };
@@ -181,9 +182,14 @@ export class Interactive {
   }
 
   async #commandOf(target: SessionTarget): Promise<Command> {
-    const { launcher, people, jobHosts } = this.deps;
+    const { launcher, people, jobHosts, spec } = this.deps;
+    const isLogin = target.terminal && target.command === undefined;
     // The login task may be older than the current version of the software environment.
-    const env = { ...launcher.softwareEnvironment(target.user), ...target.env };
+    const env = {
+      ...launcher.softwareEnvironment(target.user),
+      ...(isLogin && networkNotice(spec())),
+      ...target.env,
+    };
     const home = homeOf(people.accountOf(target.user));
     const command = await sessionCommand(() => this.#installSftpServer(), { ...target, env }, home);
     if (target.kind === 'session') return command;

@@ -2,6 +2,7 @@
 
 import { DrvsError, type OpenConsole } from '@drvs/contracts';
 import { type Console, ConsoleManager } from '../../processes/consoles.js';
+import { networkNotice } from '../interactive/network-notice.js';
 import { taskRightsOf } from '../people/rights.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Parts } from './parts.js';
@@ -18,7 +19,7 @@ const END_OF_FILE = 0x04;
 const HANG_UP_GRACE_MS = 5_000;
 
 export const taskConsoles = (
-  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal' | 'people' | 'memory'>,
+  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal' | 'people' | 'memory' | 'spec'>,
 ): ConsoleManager =>
   new ConsoleManager({
     maxConsoles: PRIMARY_LOADS.consoles.max,
@@ -35,7 +36,7 @@ export const taskConsoles = (
 
 /** Without a command, the task only connects the console to a shell in its person's login task. */
 async function startTask(
-  { launcher, slice }: Parts<'launcher' | 'slice'>,
+  { launcher, slice, spec }: Parts<'launcher' | 'slice' | 'spec'>,
   request: OpenConsole,
   number: number,
   restart: boolean,
@@ -44,7 +45,11 @@ async function startTask(
   const { SHELL = 'bash' } = imageEnvironment(slice.layout.environment);
   const own = {
     argv: command.length === 0 ? [SHELL, '-l'] : command,
-    env: { TERM: echo ? 'xterm-256color' : 'dumb', ...env },
+    env: {
+      TERM: echo ? 'xterm-256color' : 'dumb',
+      ...(command.length === 0 && echo && networkNotice(spec())),
+      ...env,
+    },
     node,
     avoid,
     user,
