@@ -21,6 +21,8 @@ export const PortMethods = {
       connection: Connection,
       port: Port,
       pid: z.int().optional(),
+      /** Who connects. Another person's application is not reached. */
+      user: z.string().optional(),
       /** From a published port: a server that is bound to localhost is not reached. */
       isPublic: z.boolean().default(false),
       /** A container that is not the primary names it in an error (`details.home`), and does not forward the call. */

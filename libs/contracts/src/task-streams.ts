@@ -36,7 +36,7 @@ export const StreamTarget = z.discriminatedUnion('kind', [
   /** The task that listens on the port; the person's login task is tried first. */
   z.object({ kind: z.literal('port'), port: Port, user: Person }),
   /** As `port.connect` chooses the task. */
-  z.object({ kind: z.literal('forward'), port: Port, pid: z.int().optional() }),
+  z.object({ kind: z.literal('forward'), port: Port, pid: z.int().optional(), user: Person.optional() }),
   /** Another host, from the person's login task and so within the DRVM's network grants. */
   z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),
   Instance.extend({ kind: z.literal('application') }),

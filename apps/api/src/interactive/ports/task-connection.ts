@@ -41,7 +41,7 @@ export async function connectToTask(target: PortTarget, signal: AbortSignal): Pr
   const { use, port, pid } = target;
   const link = new DrvmLink(use, signal);
   const stream = use.drvm.isUp
-    ? await DrvmStream.open(link, { kind: 'forward', port, pid }).catch(() => undefined)
+    ? await DrvmStream.open(link, { kind: 'forward', port, pid, user: use.user }).catch(() => undefined)
     : undefined;
   signal.throwIfAborted();
   return stream ? overStream(stream, link) : overCalls(target, signal);
@@ -86,7 +86,7 @@ function overCalls({ use, port, pid }: PortTarget, signal: AbortSignal): TaskCon
         else await onData(bytes);
       };
       // A connection through the former primary would end when a drain removes its slice.
-      const params = { connection, port, pid, isDirect: true };
+      const params = { connection, port, pid, user: use.user, isDirect: true };
       await retry(REDIRECT_RETRY, { withinMs: REDIRECT_WITHIN_MS, signal }, () =>
         primary.call(use.row, 'port.connect', params, { ...options, onChunk }),
       );

@@ -5,6 +5,7 @@ import { finished } from 'node:stream/promises';
 import { DrvsError, msg, type RpcContext } from '@drvs/contracts';
 import { type Claim, fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import type { OptionalMethods, Params } from '../../driver/methods.js';
+import { servesAnotherPerson } from '../interactive/applications.js';
 import { isReachable } from '../interactive/listening.js';
 import type { Task } from '../primary/task.js';
 import type { TaskTable } from '../primary/task-table.js';
@@ -59,11 +60,11 @@ export class TaskPorts {
   }
 
   async #open(
-    { port, pid, isPublic, uid }: Params<'port.connect'> & { uid?: number },
+    { port, pid, isPublic, uid, user }: Params<'port.connect'> & { uid?: number },
     signal: AbortSignal,
   ): Promise<{ pid: number; stream: Duplex }> {
     let refusal: DrvsError | undefined;
-    for (const task of this.tasksFor({ port, pid, isPublic, uid })) {
+    for (const task of this.tasksFor({ port, pid, isPublic, uid, user })) {
       signal.throwIfAborted();
       const addresses = [...(isPublic ? [] : ['127.0.0.1', '::1']), this.addressOf(task)];
       try {
@@ -93,14 +94,17 @@ export class TaskPorts {
     pid,
     isPublic,
     uid,
+    user,
   }: {
     port: number;
     pid?: number;
     isPublic?: boolean;
     uid?: number;
+    user?: string;
   }): Task[] {
     const isOffered = ({ record }: Task): boolean => isPublic === true || record.account?.uid === uid;
-    return pid === undefined ? this.#candidates(port).filter(isOffered) : [this.#running(pid)];
+    const tasks = pid === undefined ? this.#candidates(port).filter(isOffered) : [this.#running(pid)];
+    return tasks.filter((task) => user === undefined || !servesAnotherPerson(task, port, user));
   }
 
   hasServed(task: Task, port: number): boolean {

@@ -135,7 +135,7 @@ export function vmMethods(
         return {};
       }
       await ensureLogin(context.signal);
-      return base['port.connect']!(params, context);
+      return base['port.connect']!({ ...params, user: USER }, context);
     },
     'system.suspend': ({ timeoutMs }) =>
       suspendWithin(deps.spec().drvmName, timeoutMs, deps.signal, (signal) =>
