@@ -1,7 +1,7 @@
 // A real primary of a `linux` DRVM with personal accounts and journals on disk. Its slices and their tasks' inits are mocks.
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { constants, tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FIRST_PERSONAL_UID, MAX_TASKS } from '@drvs/contracts';
 import { JobTable } from '../../libs/dvos/src/linux/jobs/records/job-table.js';
@@ -35,6 +35,8 @@ export class MockSlices {
   intercept = (_index, _method, _params) => undefined;
   /** Gets the events that the primary sends to the API. */
   onEvent = (_event) => {};
+  /** The programs that the image lacks. */
+  readonly missingPrograms = new Set<string>();
   #nodes;
   #cpuMilli;
   #memoryBytes;
@@ -193,12 +195,17 @@ export class MockSlices {
     }
   }
 
-  /** An init executes every program, and accepts every connection. */
+  /** An init executes every program that is not missing, and accepts every connection. */
   #toInit(index, { pid, bytes }) {
     for (const [type, channel] of new FrameReader().read(bytes)) {
-      if (type === Frame.start) this.#fromInit(index, pid, encodeFrame(Frame.executed, 0));
+      if (type === Frame.start) this.#fromInit(index, pid, encodeFrame(Frame.executed, this.#errnoOf(pid)));
       if (type === Frame.open) this.#fromInit(index, pid, encodeFrame(Frame.opened, channel));
     }
+  }
+
+  #errnoOf(pid) {
+    const isMissing = this.missingPrograms.has(this.parts.table.find(pid)?.record.command.split(' ')[0]);
+    return isMissing ? constants.errno.ENOENT : 0;
   }
 
   #fromInit(index, pid, bytes) {

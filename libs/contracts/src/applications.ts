@@ -1,5 +1,6 @@
 /** Web applications that run in a DRVM, and that the API proxies. */
 import { z } from 'zod';
+import { DESKTOP_SCRIPT, RSTUDIO_SCRIPT } from './application-scripts.js';
 
 export interface Application {
   readonly title: string;
@@ -10,8 +11,12 @@ export interface Application {
   readonly argv: readonly string[];
   /** Environment variables that name a folder of state, each with the parent of every person's own. People share /home. */
   readonly personalFolders?: Readonly<Record<string, string>>;
-  /** Of conda-forge, for an image that lacks the program. */
-  readonly packages: readonly string[];
+  /** The program that `argv` needs, if that is a script. */
+  readonly program?: string;
+  /** Where the program's own package installs it, outside the PATH. */
+  readonly programFolder?: string;
+  /** Of conda-forge, for an image that lacks the program. Without them, only an image can provide it. */
+  readonly packages?: readonly string[];
   /** It is a Python program, which imports what the user has installed in `~/.local`. */
   readonly isPython?: boolean;
   /** The URLs that its page polls while nobody is there. */
@@ -24,8 +29,11 @@ export interface Application {
   readonly hasBusySockets?: boolean;
 }
 
-export const ApplicationName = z.enum(['jupyterlab', 'vscode']);
+export const ApplicationName = z.enum(['jupyterlab', 'vscode', 'rstudio', 'desktop']);
 export type ApplicationName = z.infer<typeof ApplicationName>;
+
+/** The buttons on a DRVM's card, unless its template names others. They work with every image. */
+export const DEFAULT_APPLICATIONS: readonly ApplicationName[] = ['jupyterlab', 'vscode'];
 
 export const APPLICATIONS: Record<ApplicationName, Application> = {
   jupyterlab: {
@@ -42,6 +50,10 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       '--ServerApp.password=',
       '--ServerApp.allow_remote_access=True',
       '--ServerApp.trust_xheaders=True',
+      // Its trash would be a hidden folder that JupyterLab cannot open, and that counts against the disk.
+      '--FileContentsManager.delete_to_trash=False',
+      // Without a trash, it would refuse to delete a folder that has files.
+      '--FileContentsManager.always_delete_dir=True',
       '--LabApp.news_url=None',
       '--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate',
     ],
@@ -80,6 +92,26 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
     pages: /^\/(\?|$)/,
     hasBusySockets: true,
   },
+  rstudio: {
+    title: 'RStudio',
+    port: 61_787,
+    memoryMiB: 1_024,
+    argv: ['/bin/sh', '-c', RSTUDIO_SCRIPT, 'rstudio', '61787'],
+    program: 'rserver',
+    programFolder: '/usr/lib/rstudio-server/bin',
+    autosaves: /^\/(events\/get_events|rpc\/(ping|set_client_state))\b/,
+    pages: /^\/(\?|$)/,
+  },
+  desktop: {
+    title: 'Desktop',
+    port: 61_080,
+    memoryMiB: 1_024,
+    argv: ['/bin/sh', '-c', DESKTOP_SCRIPT, 'desktop', '61080'],
+    program: 'Xtigervnc',
+    polls: /^\/websockify\b/,
+    pages: /^\/(vnc\.html)?(\?|$)/,
+    hasBusySockets: true,
+  },
 };
 
 /** In every task. It has a folder for each application that the storage pool has fetched. */
@@ -96,10 +128,10 @@ export const ApplicationId = z
 
 export const DEFAULT_START_SECONDS = 300;
 
-/** An application that the site's administrator has added. */
+/** An application that the site's administrator has added. One named `rstudio` or `desktop` replaces the built-in one. */
 export const SiteApplication = z.strictObject({
   name: ApplicationId.refine(
-    (name) => !builtInApplication(name),
+    (name) => !DEFAULT_APPLICATIONS.some((each) => each === name),
     'this name belongs to a built-in application',
   ),
   title: z.string().trim().min(1).max(60),

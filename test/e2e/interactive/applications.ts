@@ -3,8 +3,10 @@ import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, expect, test } from '@jest/globals';
+import { keepScreenshot, launchBrowser } from '../../support/browser.js';
+import { labTestWith } from '../../support/lab.js';
 import { eventually } from '../../support/stack.js';
-import { rest, run, stack, tokens, WAIT_MS } from './site.js';
+import { rest, run, SLOW_MS, stack, tokens, WAIT_MS } from './site.js';
 
 const ticketFor = async (application, user = 'ana', drvm = 'lab') =>
   new URL(
@@ -118,6 +120,24 @@ export function applicationTests() {
     await rest('DELETE', 'drvms/lab/applications/jupyterlab');
     expect((await ana.get('/api/kernels')).status).toBe(404);
   });
+
+  labTestWith('desktop', 'chromium')(
+    'that is a desktop shows its screen in a browser, and only to its owner',
+    async () => {
+      await run(`ssh lab@drvs 'printf "#!/bin/sh\\nexec sleep 600" >.xsession; chmod +x .xsession'`);
+      await rest('PUT', 'drvms/lab/shares/beto', { access: 'use' });
+      await using browser = await launchBrowser();
+      const page = await browser.newPage();
+      await page.goto(String(await ticketFor('desktop')));
+      await page.locator('html.noVNC_connected canvas').waitFor();
+      await keepScreenshot(page, 'desktop');
+      await expect(rest('POST', 'drvms/lab/applications/61080', undefined, 'beto')).rejects.toThrow(
+        'nothing accepts',
+      );
+      await rest('DELETE', 'drvms/lab/applications/desktop');
+    },
+    SLOW_MS,
+  );
 
   test('follows the shares of its DRVM', async () => {
     const app = await enter('jupyterlab', 'beto');

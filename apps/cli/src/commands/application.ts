@@ -39,7 +39,9 @@ function jobOf({ job, cpu, memory, gpus, time, project, partition }: JobOptions)
 export function registerApplication(program: Command, shell: Shell): void {
   const app = program
     .command('app')
-    .description('open JupyterLab, VS Code, other applications or a port of a DRVM in a browser');
+    .description(
+      'open JupyterLab, VS Code, RStudio, a desktop, another application or a port of a DRVM in a browser',
+    );
   app
     .command('list')
     .alias('ls')

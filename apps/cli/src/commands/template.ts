@@ -31,7 +31,7 @@ const addTemplateOptions = (shell: Shell, command: Command): Command =>
     .option('--environment <name>', 'the software, from `drvs environment list`; implies --dvos linux')
     .option(
       '--applications <names>',
-      'the buttons on its card: jupyterlab,vscode (default) or none; implies --dvos linux',
+      'the buttons on its card: any of jupyterlab,vscode,rstudio,desktop, or none (default: the first two); implies --dvos linux',
     )
     .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
     .option('--lease-end <time>', 'end time of all leases', parseEndTime)

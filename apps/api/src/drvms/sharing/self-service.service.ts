@@ -1,6 +1,7 @@
 import {
-  ApplicationName,
+  type ApplicationName,
   capabilitiesOf,
+  DEFAULT_APPLICATIONS,
   type HomeView,
   type PersonalQuotaView,
   reviveMessage,
@@ -139,7 +140,7 @@ async function homeDrvms(
       expiresAt: lease?.endsAt.toISOString() ?? null,
       deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
       applications: capabilitiesOf(dvos).logins
-        ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
+        ? ((request as { applications?: ApplicationName[] }).applications ?? [...DEFAULT_APPLICATIONS])
         : [],
       idle:
         lease?.idleAction && lease.idleAfterSeconds

@@ -135,9 +135,8 @@ export class ApplicationsService {
 
   /** Undefined for a built-in application, and for a removed one that still runs. @throws DrvsError NotFound */
   async #definitionOf({ actor, row }: DrvmUse, name: string): Promise<SiteApplication | undefined> {
-    if (builtInApplication(name)) return undefined;
     const definition = (await this.settings.get('site.applications')).find((each) => each.name === name);
-    if (definition) return definition;
+    if (definition || builtInApplication(name)) return definition;
     const names = (await this.list(actor, row.id)).map((each) => each.name);
     if (names.includes(name)) return undefined;
     throw new DrvsError('NotFound', msg`there is no application ${name.slice(0, 64)}`, {

@@ -102,7 +102,10 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   course: { description: 'Id, name, or tenant~name', example: 'redes' },
   environment: { description: 'Id, name, or tenant~name', example: 'statistics' },
   assignment: { description: 'The name or id of an assignment', example: 'tp1' },
-  application: { description: 'jupyterlab, vscode or a port', example: 'jupyterlab' },
+  application: {
+    description: 'jupyterlab, vscode, rstudio, desktop, an application of the site, or a port',
+    example: 'jupyterlab',
+  },
   handOut: { description: 'The id of a hand-out', example: '019b5a1e-7c2d-7e41-9a3b-5d6f8c0e2a47' },
   grantee: { description: "A user's name, or group:NAME", example: 'ana' },
   node: { description: 'Name or id', example: 'node1' },

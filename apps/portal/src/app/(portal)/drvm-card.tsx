@@ -22,7 +22,7 @@ import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, HostDepartment, hostDepartmentOf } from '@/session/drvm-access';
 import { useViewer } from '@/session/session';
-import { APPLICATION_TITLES, ApplicationButton, applicationHref } from '../../parts/application-button';
+import { ApplicationButton, applicationHref, useApplicationTitle } from '../../parts/application-button';
 import { Waking } from '../../parts/start-progress';
 
 /** With less, the kernel ends VS Code as it starts. */
@@ -50,6 +50,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
   const mayStart = allows(access, 'manage') && !hasExpired;
   const date = (at: string) => format.dateTime(new Date(at), { dateStyle: 'long', timeStyle: 'short' });
   const mayUse = allows(access, 'use');
+  const titleOf = useApplicationTitle();
   const [application, ...otherApplications] = (isUsable || mayStart) && mayUse ? drvm.applications : [];
   const offersStart = (state === 'stopped' || state === 'failed') && mayStart;
   const links = [
@@ -167,7 +168,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
               size="sm"
               py={4}
             >
-              {APPLICATION_TITLES[other] ?? other}
+              {titleOf(other)}
             </Anchor>
           ))}
           {links.map(({ label, href }) => (

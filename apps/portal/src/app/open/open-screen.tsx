@@ -6,7 +6,7 @@ import type { ApplicationJobInput } from '@/gen/graphql';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { EntryCard } from '@/session/entry-card';
 import { ApplicationsQuery, OpenApplicationMutation } from '../../graphql/interactive';
-import { APPLICATION_TITLES } from '../../parts/application-button';
+import { APPLICATION_TITLES, useApplicationTitle } from '../../parts/application-button';
 import { StartProgress } from '../../parts/start-progress';
 
 /** Text that is no JSON is passed on as it is, and the API refuses it. */
@@ -21,6 +21,7 @@ function parseJob(text: string | undefined): ApplicationJobInput | undefined {
 /** The tab of an application until that is ready. */
 export function OpenScreen({ drvm, application, job }: { drvm: string; application: string; job?: string }) {
   const t = useTranslations('applications');
+  const titleOf = useApplicationTitle();
   const client = useClient();
   const isBuiltIn = Object.hasOwn(APPLICATION_TITLES, application);
   const { data: offered } = usePolledQuery({
@@ -29,7 +30,7 @@ export function OpenScreen({ drvm, application, job }: { drvm: string; applicati
     pause: isBuiltIn,
   });
   const title = isBuiltIn
-    ? APPLICATION_TITLES[application]
+    ? titleOf(application)
     : offered?.applications.find(({ name }) => name === application)?.title;
   const step = async () => {
     const { data, error } = await client.mutation(OpenApplicationMutation, {

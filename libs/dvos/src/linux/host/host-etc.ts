@@ -37,6 +37,8 @@ const TLS_SETTINGS = [
   'pki/java/cacerts',
   'gnutls/config',
 ];
+/** The default panels and menus of desktops. The rest of xdg is left out, because pip reads its index's URL there. */
+const DESKTOP_SETTINGS = ['xdg/xfce4', 'xdg/menus', 'jwm'];
 /** They define `module` and its search path, in Debian's packages, EPEL's and Lmod's own instructions. */
 export const MODULE_PROFILES = ['00-modulepath.sh', 'lmod.sh', 'modules.sh', 'z00_lmod.sh'].map(
   (name) => `profile.d/${name}`,
@@ -50,7 +52,7 @@ export const MAX_FILE_BYTES = 8 * 1_048_576;
 export async function copyHostEtc(target: string, hostEtc = '/etc'): Promise<void> {
   const etc = realpathSync(hostEtc);
   const names = readdirSync(etc).filter((name) => SETTINGS.some((pattern) => pattern.test(name)));
-  for (const name of [...names, ...TLS_SETTINGS, ...MODULE_PROFILES]) {
+  for (const name of [...names, ...TLS_SETTINGS, ...DESKTOP_SETTINGS, ...MODULE_PROFILES]) {
     if (isReachable(etc, join(etc, name))) copyPublic(etc, join(etc, name), join(target, name));
     await yieldToEvents();
   }

@@ -45,7 +45,7 @@ export function installApplication(store: string, name: ApplicationName): Promis
 }
 
 async function install(folder: string, name: ApplicationName): Promise<void> {
-  const { title, packages, argv } = APPLICATIONS[name];
+  const { title, packages = [], argv } = APPLICATIONS[name];
   const installer = micromamba() ?? commandOf('mamba') ?? 'micromamba';
   const create = [
     'create',

@@ -35,7 +35,7 @@ export function builtInCommand(
     env: {
       ...forAccount(personalEnvironment(name, user), account),
       JUPYTER_PATH: [jupyterPath(spec().linux?.environment), defaults.JUPYTER_PATH].filter(Boolean).join(':'),
-      PATH: `${defaults.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
+      PATH: `${defaults.PATH}:${APPLICATIONS[name].programFolder ?? `${APPLICATIONS_FOLDER}/${name}/bin`}`,
     },
   };
 }

@@ -126,6 +126,9 @@ export class Applications {
   async start(request: Request, isReload = false): Promise<ApplicationStartState> {
     const { name, user } = request;
     if (isReload && !this.find(name, user)) this.#requireNoEndedJob(this.#lastOf(name, user));
+    // A reload has no definition, and must not start the built-in application in place of the site's.
+    if (isReload && !this.find(name, user) && this.#lastOf(name, user)?.record.siteApplication)
+      throw notRunning(name);
     const key = `${name} ${user}`;
     if (this.#starts.get(key)?.hasFailedFor?.(request) === false) this.#starts.delete(key);
     const start = this.#starts.get(key) ?? { state: 'launching' };
@@ -209,7 +212,7 @@ export class Applications {
   }
 
   async #run(request: Request, start: Start): Promise<void> {
-    const builtIn = ApplicationName.safeParse(request.name).data;
+    const builtIn = request.definition ? undefined : ApplicationName.safeParse(request.name).data;
     const task =
       this.find(request.name, request.user) ??
       (await (builtIn ? this.#launchBuiltIn(builtIn, request, start) : this.#launchForSite(request)));
@@ -296,23 +299,33 @@ export class Applications {
   ): Promise<Task> {
     const { deps } = this;
     const command = builtInCommand(deps, name, request.user, words);
-    const launch = (): Promise<Task> => this.#launch(request, APPLICATIONS[name].title, command);
+    const { title, program, packages } = APPLICATIONS[name];
+    const launch = (): Promise<Task> => this.#launch(request, title, command);
     try {
-      if (request.job) await this.#requireProgram(request.user, command);
+      if (request.job || program)
+        await this.#requireProgram(request.user, program ?? command.argv[0]!, command.env);
       return await launch();
     } catch (error) {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
     }
+    if (!packages)
+      throw new DrvsError(
+        'StateConflict',
+        msg`${title} needs the program ${program}, which the DRVM's image lacks`,
+        {
+          hint: 'Ask an administrator for an image that has it. The manual names its packages, under Notebooks and other web applications.',
+        },
+      );
     start.state = 'installing';
     await deps.installApplication(name);
     start.state = 'launching';
     return launch();
   }
 
-  /** A job would find its program missing only after its wait in the queue. @throws DrvsError NotFound */
-  async #requireProgram(user: string, { argv, env }: Pick<TaskRequest, 'argv' | 'env'>): Promise<void> {
+  /** A job would find its program missing only after its wait in the queue, and a script could not say so. @throws DrvsError NotFound */
+  async #requireProgram(user: string, program: string, env: TaskRequest['env']): Promise<void> {
     const { launcher, tasks, whileUnderWay } = this.deps;
-    const probe = { argv: [argv[0]!, '--version'], env, node: null, user };
+    const probe = { argv: [program, '--version'], env, node: null, user };
     tasks.abort(await whileUnderWay(() => launcher.start(probe)), 'it only checked that the program exists');
   }
 

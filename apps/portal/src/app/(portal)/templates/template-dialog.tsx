@@ -19,7 +19,11 @@ import { editsOf } from '@/parts/use-edits';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
-import { APPLICATION_TITLES } from '../../../parts/application-button';
+import {
+  APPLICATION_TITLES,
+  DEFAULT_APPLICATIONS,
+  useApplicationTitle,
+} from '../../../parts/application-button';
 import { EnvironmentField } from '../software/environment-field';
 import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from './template-draft';
 
@@ -44,6 +48,7 @@ export default function TemplateDialog({
   onDone: (id: string) => void;
 }) {
   const t = useTranslations('templates');
+  const titleOf = useApplicationTitle();
   const tNew = useTranslations('newDrvm');
   const moment = useMoment();
   const viewer = useViewer();
@@ -210,12 +215,12 @@ export default function TemplateDialog({
         {hasLogins && (
           <Checkbox.Group
             label={t('applications')}
-            value={draft.applications ?? Object.keys(APPLICATION_TITLES)}
+            value={draft.applications ?? DEFAULT_APPLICATIONS}
             onChange={(applications) => edit({ applications })}
           >
             <Group mt={4}>
-              {Object.entries(APPLICATION_TITLES).map(([value, label]) => (
-                <Checkbox key={value} value={value} label={label} />
+              {Object.keys(APPLICATION_TITLES).map((value) => (
+                <Checkbox key={value} value={value} label={titleOf(value)} />
               ))}
             </Group>
           </Checkbox.Group>

@@ -33,8 +33,9 @@ export async function queueRun(
   task.state = 'lost';
   task.record.queued = {};
   await table.save(task);
+  const builtIn = asked.siteApplication ? undefined : builtInApplication(application);
   const request = {
-    ...runRequestOf(deps, applicationJob ?? asked, builtInApplication(application)?.memoryMiB),
+    ...runRequestOf(deps, applicationJob ?? asked, builtIn?.memoryMiB),
     nodes: node === null ? undefined : [node],
   };
   const { id } = await jobs.submit(

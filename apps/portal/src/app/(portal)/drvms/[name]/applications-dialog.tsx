@@ -15,7 +15,11 @@ import { jobHref } from '@/parts/links';
 import { SshCommand } from '@/parts/ssh-command';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { ApplicationsQuery, SshQuery, StopApplicationMutation } from '../../../../graphql/interactive';
-import { ApplicationButton, applicationHref } from '../../../../parts/application-button';
+import {
+  ApplicationButton,
+  applicationHref,
+  useApplicationTitle,
+} from '../../../../parts/application-button';
 import { ApplicationJobDialog } from './application-job-dialog';
 
 /** An application starts in another tab, and its job may start or end at any time. */
@@ -36,6 +40,7 @@ export default function ApplicationsDialog({
   onClose: () => void;
 }) {
   const t = useTranslations('applications');
+  const titleOf = useApplicationTitle();
   const [port, setPort] = useInputState('');
   const [stopping, setStopping] = useState<Application | null>(null);
   const [queueing, setQueueing] = useState<Application | null>(null);
@@ -65,7 +70,8 @@ export default function ApplicationsDialog({
       <Form onSubmit={() => window.open(applicationHref(drvm, port), '_blank', 'noopener')}>
         {!data && <Awaited error={error} onRetry={refresh} height={88} />}
         {data?.applications.map((application) => {
-          const { title, state, job, isOutdated } = application;
+          const { state, job, isOutdated } = application;
+          const title = titleOf(application.name, application.title);
           return (
             <Group key={application.name} gap="xs">
               <ApplicationButton drvm={drvm} application={application.name} title={title} />
@@ -82,7 +88,7 @@ export default function ApplicationsDialog({
                 <Button
                   variant="subtle"
                   aria-label={t('job.title', { name: title })}
-                  onClick={() => setQueueing(application)}
+                  onClick={() => setQueueing({ ...application, title })}
                 >
                   {t('job.open')}
                 </Button>
@@ -91,7 +97,7 @@ export default function ApplicationsDialog({
                 <Button
                   variant="subtle"
                   aria-label={t('stopThis', { name: title })}
-                  onClick={() => setStopping(application)}
+                  onClick={() => setStopping({ ...application, title })}
                 >
                   {t('stop')}
                 </Button>
