@@ -64,7 +64,7 @@ labTest(
       'young a unknown',
       'young c unknown',
     );
-    await expect(site.rest('POST', 'quarantine/young/adopt', {})).rejects.toThrow(/tenant biology/);
+    await expect(site.rest('POST', 'quarantine/young/adopt', {})).rejects.toThrow(/department biology/);
     await site.rest('POST', 'tenants', { name: 'biology' });
     expect(existsSync(site.folderOf('c', junk))).toBe(true);
     expect(await site.drvs('quarantine purge junk --yes')).toMatchObject({ code: 0 });

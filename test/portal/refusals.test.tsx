@@ -11,13 +11,15 @@ const ignore = () => undefined;
 
 describe('a refusal that names a field', () => {
   it.each([
-    ['en', /^Name/, 'Create a department', /there is already a tenant named demo\./i],
+    ['en', /^Name/, 'Create a department', /there is already a department named demo\./i],
     ['es', /^Nombre/, 'Crear un departamento', /ya existe un departamento llamado demo\./],
   ] as const)(
     'stands under that field in the language %s, until the field is edited',
     async (locale, label, action, text) => {
       const createTenant = ({ name }) => {
-        throw new DrvsError('AlreadyExists', msg`there is already a tenant named ${name}`, { field: 'name' });
+        throw new DrvsError('AlreadyExists', msg`there is already a department named ${name}`, {
+          field: 'name',
+        });
       };
       await show(<DepartmentDialog department={null} onClose={ignore} onDone={ignore} />, {
         locale,

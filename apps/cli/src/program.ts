@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { groupCommands } from './command-groups.js';
 import { registerAccount } from './commands/account.js';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
@@ -140,5 +141,6 @@ export function buildProgram(shell: Shell): Command {
   registerProtocols(program, shell);
   registerCompletion(program, shell);
   addExamples(program);
+  groupCommands(program);
   return program;
 }

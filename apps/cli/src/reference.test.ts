@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { describe, expect, test } from '@jest/globals';
 import type { Command } from 'commander';
-import { leavesOf, optionsOf } from './command-tree.js';
+import { childrenOf, leavesOf, optionsOf } from './command-tree.js';
 import { examplesOf } from './examples.js';
 import { prepareWords } from './prepare-words.js';
 import { buildProgram } from './program.js';
@@ -39,6 +39,19 @@ test('the reference names every option under its command', () => {
       .map(({ long }) => `${path} ${long}`);
   });
   expect(missing).toEqual([]);
+});
+
+test('the help leads with ten commands, and has every other one under a heading for its users', () => {
+  const program = newProgram();
+  const [, first = ''] = /\nEveryday commands:\n(.*?)\n\n/s.exec(helpOf(program)) ?? [];
+  expect(first.match(/(?<=^ {2})\S+/gm)?.join(' ')).toBe('login home drvm app console run job cp ps logs');
+  expect(
+    helpOf(program)
+      .match(/^\S.*:$/gm)
+      ?.slice(0, 2),
+  ).toEqual(['Options:', 'Everyday commands:']);
+  // A new command needs its place in command-groups.ts.
+  expect(childrenOf(program).flatMap((command) => (command.helpGroup() ? [] : command.name()))).toEqual([]);
 });
 
 describe('every command', () => {

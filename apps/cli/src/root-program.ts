@@ -10,7 +10,9 @@ const { version } = JSON.parse(readFileSync(new URL('../package.json', import.me
 /** The global options, without any command. */
 export function rootProgram(shell: Shell): Command {
   const program = new Command('drvs')
-    .description('virtual machines larger than any node of the cluster')
+    .description(
+      'Run jobs, notebooks and courses on a cluster, in virtual machines (DRVMs) that can span its nodes.',
+    )
     .version(version)
     .option(
       '--json',

@@ -24,7 +24,7 @@ export const ERROR_CODES = {
   StaleGeneration: { status: 412, title: 'The object has changed since you read it' },
   PayloadTooLarge: { status: 413, title: 'The request is too large' },
   InsufficientResources: { status: 422, title: 'Not enough free resources' },
-  QuotaExceeded: { status: 422, title: "The tenant's quota would be exceeded" },
+  QuotaExceeded: { status: 422, title: "The department's quota would be exceeded" },
   NotWebAssembly: { status: 422, title: 'The program is not a WebAssembly module' },
   UnsupportedModule: { status: 422, title: 'The program cannot run here' },
   ProgramTooLarge: { status: 422, title: 'The program requests more memory than is available' },

@@ -45,9 +45,9 @@ export async function findCourse(tx: Transaction, reference: string): Promise<Co
       hint: 'See `drvs course list`.',
     });
   if (!other) return row;
-  throw new DrvsError('InvalidInput', msg`several tenants have a course named ${reference}`, {
+  throw new DrvsError('InvalidInput', msg`several departments have a course named ${reference}`, {
     field: 'course',
-    hint: msg`Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+    hint: msg`Name it with its department, for instance ${row.tenant.name}~${row.name}.`,
   });
 }
 

@@ -75,7 +75,7 @@ export function registerAlert(program: Command, shell: Shell): void {
       .option('--above <number>', 'fire while the value is above this', parseNumber)
       .option('--below <number>', 'fire while the value is below this', parseNumber)
       .option('--subject <subject>', 'watch only this subject, such as node/node1 or drvm/physics/fisica')
-      .option('--tenant <tenant>', 'the department that owns the rule'),
+      .option('--tenant <department>', 'the department that owns the rule'),
   ).action(
     async (
       name: string,

@@ -147,7 +147,7 @@ function registerRestore(backup: Command, shell: Shell): void {
     .option('--as <name>', 'restore as a new DRVM with this name')
     .option('--into <drvm>', 'replace the files of this DRVM instead of the original')
     .option('--lost', 'restore only the DRVMs whose storage is lost, each from its newest backup')
-    .option('--tenant <tenant>', 'the department of the new DRVM')
+    .option('--tenant <department>', 'the department of the new DRVM')
     .option('--image <image>', 'the image of the new DRVM, instead of the one in the backup')
     .option('--cpu <vcpus>', 'vCPUs of the new DRVM', (text) => parseCpu(text))
     .option('--memory <size>', 'memory of the new DRVM', (text) => parseMemoryMiB(text))

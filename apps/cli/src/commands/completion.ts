@@ -77,6 +77,7 @@ const GROUP_OF_NAME: Readonly<Record<string, string>> = {
   withoutNodes: 'node',
   withoutDrvms: 'drvm',
   tenant: 'tenant',
+  department: 'tenant',
   user: 'user',
   operation: 'op',
   template: 'template',

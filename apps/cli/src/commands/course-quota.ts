@@ -15,7 +15,7 @@ export function registerCourseQuota(courses: Command, shell: Shell): void {
     .action(async (user: string | undefined, drvms: string | undefined) =>
       shell.table((await quotasAfter(shell, user, drvms)).items, 'no member may create courses', {
         USER: 'user',
-        TENANT: 'tenant',
+        DEPARTMENT: 'tenant',
         DRVMS: (quota) => `${quota.used} of ${quota.drvms}`,
       }),
     );

@@ -96,7 +96,7 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
       .description('create a course: its people, their group, their DRVMs and their invitations')
       .argument('<name>')
       .requiredOption('--template <template>', 'the template of its DRVMs')
-      .option('--tenant <tenant>', "the department (default: your own, or the template's)")
+      .option('--tenant <department>', "the department (default: your own, or the template's)")
       .option('--teams', "one DRVM for each team in the roster's column `team` or `group`")
       .option('--until <time>', "its end (default: that of the template's lease)", parseEndTime)
       .option('--keep <duration>', 'how long to keep its files after the end', parseDurationSeconds),

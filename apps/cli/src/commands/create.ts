@@ -58,7 +58,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
     .option(
       '--lease-start <time>',
-      'start time of the lease, such as 2026-12-01T08:00:00-03:00',
+      'start time of the lease, such as 2026-12-01T08:00:00-03:00; a future one queues the request and returns',
       parseStartTime,
     )
     .option('--lease-end <time>', 'end time of the lease', parseEndTime)
@@ -74,7 +74,10 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       '--from <file>',
       'create the DRVMs in a JSON file (- for standard input), all or none: [{name, cpu, memoryMiB, …}]',
     )
-    .option('--wait', 'if it does not fit now, queue the request and wait for capacity')
+    .option(
+      '--wait',
+      'if it does not fit now or starts later, queue the request and wait until it is created',
+    )
     .option('--queue', 'if it does not fit now, queue the request and return')
     .option('--no-wait', "do not wait; print the operation's id")
     .action(async (name: string | undefined, options: CreateOptions) => {
@@ -113,8 +116,12 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       noteLease(shell, options);
       noteWarnings(shell, created);
       if ('steps' in created) return shell.result(created, renderDrvmPlan);
-      if ('waiting' in created && (options.queue || options.wait === false))
-        return shell.result(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);
+      if ('waiting' in created && !waitsForAdmission(created.waiting, options)) {
+        const { id, reason } = created.waiting;
+        shell.result(created.waiting, () => `${id} is queued: ${reason}\n`);
+        if (!shell.isJson) shell.note(`see \`drvs queue show ${id}\`, or \`drvs queue cancel ${id}\``);
+        return;
+      }
       const operation = 'waiting' in created ? await letIn(shell, created.waiting) : created.operation;
       const ended = await shell.ended(operation, options.wait !== false);
       if (ended === null) return;
@@ -122,6 +129,10 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       shell.result(await api.get('/drvms/{drvm}', { drvm: drvmId }), renderDrvm);
     });
 }
+
+/** A lease may start months from now, so only --wait stays for that. */
+const waitsForAdmission = ({ notBefore }: WaitingView, { queue, wait }: CreateOptions): boolean =>
+  !queue && (wait ?? notBefore === null);
 
 /** What a batch has no room for: each is planned on what those before it left, and none waits. */
 const ALONE = [

@@ -15,7 +15,7 @@ export function registerDoctor(program: Command, shell: Shell): void {
     )
     .option('--all', 'list the checks that passed, too')
     .option(
-      '--move <tenant>',
+      '--move <department>',
       'also move a real task around the nodes, in a temporary DRVM of this department',
     )
     .option('--bundle <file>', 'also write state and local logs, without secrets, as gzipped JSON')

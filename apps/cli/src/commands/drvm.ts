@@ -33,11 +33,11 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .description('list the DRVMs you can see')
     .addOption(new Option('--state <state>', 'only those in this state').choices(DRVM_STATES))
     .option('--owner <user>', 'only those that this user owns')
-    .option('--tenant <tenant>', 'only those of this department')
+    .option('--tenant <department>', 'only those of this department')
     .action(async ({ state, owner, tenant }: { state?: DrvmState; owner?: string; tenant?: string }) => {
       shell.table(
         await shell.api.list('/drvms', { query: { state, owner, tenant } }),
-        'no DRVMs; create one with `drvs drvm create NAME --tenant T --cpu 1 --memory 512Mi`',
+        'no DRVMs; create one with `drvs drvm create NAME --tenant DEPARTMENT --cpu 1 --memory 512Mi`',
         {
           NAME: 'name',
           DEPARTMENT: 'tenant',

@@ -53,7 +53,7 @@ function renderReport(report: EnergyReportView): string {
       ...SPANS,
       SAVED: ({ savedKWh }) => formatKWh(savedKWh),
     }) +
-    renderSection('Departments', tenants, { TENANT: 'tenant', ...SPANS }) +
+    renderSection('Departments', tenants, { DEPARTMENT: 'tenant', ...SPANS }) +
     renderSection('DRVMs', drvms, { DRVM: ({ tenant, drvm }) => `${tenant}/${drvm}`, ...SPANS }) +
     renderSection('Expected demand', forecast.slice(0, 6), {
       FROM: 'at',

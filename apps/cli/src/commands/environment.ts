@@ -39,7 +39,7 @@ export function registerEnvironment(program: Command, shell: Shell): void {
       .description('build an environment, or with --replace its next version')
       .argument('<name>'),
   )
-    .option('--tenant <tenant>', 'the department (default: your own)')
+    .option('--tenant <department>', 'the department (default: your own)')
     .option('--replace', 'replace all packages of an environment that has this name')
     .action(
       async (
@@ -56,11 +56,11 @@ export function registerEnvironment(program: Command, shell: Shell): void {
     .command('list')
     .alias('ls')
     .description('list environments')
-    .option('--tenant <tenant>', 'only those of this department')
+    .option('--tenant <department>', 'only those of this department')
     .action(async (query: { tenant?: string }) =>
       shell.table(await shell.api.list('/environments', { query }), 'no environments', {
         NAME: 'name',
-        TENANT: 'tenant',
+        DEPARTMENT: 'tenant',
         VERSION: 'version',
         SIZE: ({ sizeBytes }) => formatBytes(sizeBytes),
         DRVMS: 'drvms',
@@ -169,7 +169,7 @@ async function showBuilt(shell: Shell, operation: OperationView, wait: boolean):
 const render = (view: EnvironmentView): string =>
   renderFacts([
     ['Name', view.name],
-    ['Tenant', view.tenant],
+    ['Department', view.tenant],
     ['Course', view.course],
     ['Version', `${view.version}, built ${view.builtAt} by ${view.builtBy}`],
     ['Requested', view.requested.map((text) => text.replace(/ --hash=.*/, ' --hash=…')).join(' ')],

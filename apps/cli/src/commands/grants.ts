@@ -15,7 +15,7 @@ export function registerGrants(program: Command, shell: Shell): void {
         shell.api.list('/grants/drvms'),
       ]);
       const ofTenants = renderColumns(tenants, {
-        TENANT: 'tenant',
+        DEPARTMENT: 'tenant',
         FOLDERS: ({ folders }) => listOf(folders),
         OUTBOUND: ({ outbound }) => listOf(outbound),
         PROXY: 'proxy',

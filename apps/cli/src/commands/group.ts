@@ -15,7 +15,7 @@ export function registerGroup(program: Command, shell: Shell): void {
     .description('create a group')
     .argument('<name>')
     .argument('[users...]')
-    .option('--tenant <tenant>', 'the department (default: your own)')
+    .option('--tenant <department>', 'the department (default: your own)')
     .action(async (name: string, members: string[], { tenant }: { tenant?: string }) => {
       shell.result(await shell.api.post('/groups', { body: { name, tenant, members } }), renderGroup);
     });

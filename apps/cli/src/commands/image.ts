@@ -36,7 +36,7 @@ export function registerImage(program: Command, shell: Shell): void {
       .command(name)
       .description(description)
       .argument('<name>', 'the name of the new image')
-      .addOption(new Option('--tenant <tenant>', 'the department (default: your own)'))
+      .addOption(new Option('--tenant <department>', 'the department (default: your own)'))
       .addOption(noWait());
 
   creating(
@@ -111,14 +111,14 @@ export function registerImage(program: Command, shell: Shell): void {
     .command('list')
     .alias('ls')
     .description('list images')
-    .option('--tenant <tenant>', 'only those of this department')
+    .option('--tenant <department>', 'only those of this department')
     .action(async (query: { tenant?: string }) => {
       shell.table(
         await shell.api.list('/images', { query }),
         'no images; `host`, the built-in one, is always available',
         {
           NAME: 'name',
-          TENANT: 'tenant',
+          DEPARTMENT: 'tenant',
           DIGEST: ({ digest }) => digest.slice(0, 19),
           SIZE: ({ sizeBytes }) => formatBytes(sizeBytes),
           DRVMS: ({ drvms }) => String(drvms.length),
@@ -201,7 +201,7 @@ async function showCreated(
 const render = (view: ImageView): string =>
   renderFacts([
     ['Name', view.name],
-    ['Tenant', view.tenant],
+    ['Department', view.tenant],
     ['Digest', view.digest],
     [
       'Size',

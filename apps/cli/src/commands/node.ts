@@ -35,15 +35,18 @@ export function registerNode(program: Command, shell: Shell): void {
   node
     .command('list')
     .alias('ls')
-    .description('list nodes with their state, usage and capacity')
+    .description('list nodes with their state, what is allocated of their capacity, and what is in use')
     .action(async () => {
       const nodes = await shell.api.list('/nodes');
       shell.table(nodes, 'no nodes yet; `drvs node enroll-token` creates a token for an agent to join with', {
         NAME: 'name',
         STATE: 'state',
-        CPU: ({ used, capacity }) => of(formatCpu(used.cpu), formatCpu(capacity.cpu)),
-        MEMORY: ({ used, capacity }) => of(formatMiB(used.memoryMiB), formatMiB(capacity.memoryMiB)),
-        DISK: ({ used, capacity }) => of(`${used.diskGiB} GiB`, `${capacity.diskGiB} GiB`),
+        'CPU ALLOCATED': ({ allocated, capacity }) => of(formatCpu(allocated.cpu), formatCpu(capacity.cpu)),
+        'MEMORY ALLOCATED': ({ allocated, capacity }) =>
+          of(formatMiB(allocated.memoryMiB), formatMiB(capacity.memoryMiB)),
+        'DISK ALLOCATED': ({ allocated, capacity }) => `${allocated.diskGiB}/${capacity.diskGiB} GiB`,
+        'IN USE': ({ used }) =>
+          `${formatCpu(used.cpu)} CPU, ${formatMiB(used.memoryMiB)}, ${used.diskGiB} GiB`,
         EXCLUSIVE: 'exclusiveTo',
         VERSION: versionsOf,
         SEEN: ({ lastSeenAt }) => formatAgo(lastSeenAt, Date.now()),

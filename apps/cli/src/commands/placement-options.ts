@@ -44,7 +44,7 @@ const words = (text: string, before: string[] = []): string[] => [
 
 export function addPlacementOptions(command: Command, shell: Shell): Command {
   command
-    .option('--tenant <tenant>', 'the department (default: your own, if you have one)')
+    .option('--tenant <department>', 'the department (default: your own, if you have one)')
     .option('--dvos <kind>', 'the operating system: linux, vm, mol or batch (default: as in `drvs site`)')
     .option('--cpu <cpus>', 'total vCPUs, such as 2, 0.5 or 500m', (text) => parseCpu(text))
     .option('--memory <size>', 'total memory, such as 512Mi or 4Gi', (text) => parseMemoryMiB(text))

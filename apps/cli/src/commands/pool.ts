@@ -30,5 +30,5 @@ function render({ id, nodes, usedBytes, freeBytes, allocatedGiB, capacityGiB, la
   ]);
   return rows.length === 0
     ? facts
-    : `${facts}\n${renderTable(['KIND', 'NAME', 'TENANT', 'OWNER', 'USED', 'ALLOCATED'], rows)}`;
+    : `${facts}\n${renderTable(['KIND', 'NAME', 'DEPARTMENT', 'OWNER', 'USED', 'ALLOCATED'], rows)}`;
 }

@@ -22,7 +22,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
     .action(async () => {
       shell.table(await shell.api.get('/quarantine'), 'nothing is quarantined', {
         DRVM: 'name',
-        TENANT: 'tenant',
+        DEPARTMENT: 'tenant',
         NODE: 'node',
         ROLE: 'role',
         STATE: 'state',
@@ -37,7 +37,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
     .description('register a quarantined DRVM as found on its nodes; its processes keep running')
     .argument('[drvm]', 'name or id')
     .option('--all', 'adopt every quarantined DRVM')
-    .option('--tenant <tenant>', 'assign it to this tenant instead of its former one')
+    .option('--tenant <department>', 'assign it to this department instead of its former one')
     .option('--name <name>', 'use this name instead of its former one')
     .option('--partial', 'omit its slices on disconnected nodes')
     .action(

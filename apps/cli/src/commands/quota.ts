@@ -15,7 +15,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .description('request a quota increase from the supra-administrators')
     .argument('<amounts...>', `the increase, such as ${AMOUNTS}`)
     .requiredOption('--reason <text>', 'why the increase is needed')
-    .option('--tenant <tenant>', 'the department (default: your own)')
+    .option('--tenant <department>', 'the department (default: your own)')
     .action(async (words: string[], { reason, tenant }: { reason: string; tenant?: string }) => {
       const more = parseMore(words);
       const made = await shell.api.post('/quota-requests', { body: { more, reason, tenant } });

@@ -12,7 +12,7 @@ export function registerFolder(program: Command, shell: Shell): void {
     .command('folder')
     .description("show folders of the nodes to a department's linux tasks");
   const command = (name: string, description: string): Command =>
-    folder.command(name).description(description).requiredOption('--tenant <name>', 'the department');
+    folder.command(name).description(description).requiredOption('--tenant <department>', 'the department');
   const change = async (tenant: string, edit: (folders: string[]) => string[]): Promise<void> => {
     const { folders, generation } = await shell.api.get(ROUTE, { tenant });
     shell.result(

@@ -9,7 +9,10 @@ import { registerSelfService } from './self-service.js';
 import { registerTenantNetwork } from './site-access.js';
 
 export function registerTenant(program: Command, shell: Shell): void {
-  const tenant = program.command('tenant').description('manage departments, their quotas and members');
+  const tenant = program
+    .command('tenant')
+    .alias('department')
+    .description('manage departments, their quotas and members');
 
   tenant
     .command('create')
@@ -134,7 +137,7 @@ export function registerTenant(program: Command, shell: Shell): void {
   member
     .command('add')
     .description('add a user to a department')
-    .argument('<tenant>')
+    .argument('<department>')
     .argument('<user>')
     .addOption(
       new Option(
@@ -155,7 +158,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .command('remove')
     .alias('rm')
     .description('remove a user who belongs to the department')
-    .argument('<tenant>')
+    .argument('<department>')
     .argument('<user>')
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, user: string, options: { yes?: boolean }) => {

@@ -20,7 +20,7 @@ export function registerToken(program: Command, shell: Shell): void {
     .command('create')
     .description('create a token; it is shown only once')
     .argument('<name>')
-    .option('--tenant <tenant>', 'restrict the token to this department')
+    .option('--tenant <department>', 'restrict the token to this department')
     .addOption(new Option('--role <role>', "the token's role").choices(ROLES))
     .option('--drvm <drvm>', 'in place of a role: the token reaches only this DRVM')
     .addOption(

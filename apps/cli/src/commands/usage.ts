@@ -12,7 +12,7 @@ export function registerUsage(program: Command, shell: Shell): void {
     .description(
       'show allocated and used resources by department, DRVM, person, course or project, by default for this month',
     )
-    .option('--tenant <tenant>', 'only this department')
+    .option('--tenant <department>', 'only this department')
     .option('--person <name>', "only this person's part")
     .option('--course <course>', "only this course's DRVMs")
     .option('--project <project>', "only this project's jobs")

@@ -16,7 +16,7 @@ export function registerUserImport(user: Command, shell: Shell): void {
     .command('import')
     .description('create the users of a roster who do not exist yet, and print their passwords')
     .argument('<file>', 'a CSV or xlsx file with user names or e-mail addresses (- for standard input)')
-    .option('--tenant <tenant>', 'the department (default: your own)')
+    .option('--tenant <department>', 'the department (default: your own)')
     .option('--dry-run', 'show the users as understood without creating any')
     .option('-y, --yes', 'do not show the preview and ask for confirmation')
     .action(async (path: string, { tenant, dryRun, yes }: ImportOptions) => {

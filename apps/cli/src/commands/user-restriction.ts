@@ -15,7 +15,7 @@ export function registerUserRestriction(user: Command, shell: Shell): void {
     .description('let members reach only what they own or are given')
     .argument('[name...]')
     .option('--course-accounts', 'restrict every account that a course created unrestricted')
-    .option('--tenant <tenant>', 'with --course-accounts: only in this department')
+    .option('--tenant <department>', 'with --course-accounts: only in this department')
     .option('--dry-run', 'with --course-accounts: only list them')
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (names: string[], options: RestrictOptions) => {

@@ -46,7 +46,7 @@ export function registerUser(program: Command, shell: Shell): void {
     .command('create')
     .description('create a user; prints the password if it is generated')
     .argument('<name>')
-    .option('--tenant <tenant>', 'the department; omit for cluster-wide roles')
+    .option('--tenant <department>', 'the department; omit for cluster-wide roles')
     .addOption(new Option('--role <role>', "the user's role").choices(ROLES).default('member'))
     .option('--password-stdin', 'read the password from standard input')
     .addOption(

@@ -18,7 +18,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .argument('<url>')
     .option('--events <kinds>', "comma-separated event kinds, such as 'drvm.*,node.down'", words)
     .option(
-      '--tenant <tenant>',
+      '--tenant <department>',
       'the department whose events are sent (default for a supra-administrator: all)',
     )
     .option('--secret <secret>', 'your own signing secret, at least 16 characters')

@@ -40,7 +40,7 @@ export function registerWhatIf(plan: Command, shell: Shell): void {
       'number of DRVMs to add, described by --tenant, --cpu and --memory',
       count,
     )
-    .option('--tenant <tenant>', 'department of the added DRVMs')
+    .option('--tenant <department>', 'department of the added DRVMs')
     .option('--cpu <amount>', 'vCPUs of each added DRVM', (text) => parseCpu(text))
     .option('--memory <size>', 'memory of each added DRVM', (text) => parseMemoryMiB(text))
     .option('--without-drvms <drvms...>', 'DRVMs to remove', [])

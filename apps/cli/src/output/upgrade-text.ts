@@ -31,7 +31,7 @@ export const hasWork = ({ nodes, restarts, operation }: UpgradePlanView): boolea
   nodes.some(({ action }) => action === 'drain' || action === 'in-place');
 
 export const renderRestarts = (restarts: UpgradeRestartView[]): string =>
-  `Only a restart can upgrade these DRVMs. It ends their programs and keeps their files.\n\n${renderColumns(restarts, { DRVM: 'drvm', TENANT: 'tenant', PROCESSES: 'processes', REASON: 'reason' })}`;
+  `Only a restart can upgrade these DRVMs. It ends their programs and keeps their files.\n\n${renderColumns(restarts, { DRVM: 'drvm', DEPARTMENT: 'tenant', PROCESSES: 'processes', REASON: 'reason' })}`;
 
 export function renderUpgradePlan(plan: UpgradePlanView): string {
   const { version, nodes, restarts } = plan;

@@ -42,7 +42,7 @@ export const RestoreRequest = z
   .refine(
     ({ into, ifLost, ifNewest: _, ...overrides }) =>
       (into === undefined && !ifLost) || Object.keys(overrides).length === 0,
-    'a name, tenant or size is for a new DRVM, and does not go with into or ifLost',
+    'a name, department or size is for a new DRVM, and does not go with into or ifLost',
   )
   .meta({ example: { name: 'aula-copy' } });
 export type RestoreRequest = z.infer<typeof RestoreRequest>;

@@ -84,7 +84,7 @@ export class SiteAccessService {
     }
     const { tenant, slices } = await this.database.system(async (tx) => {
       const tenant = await tenantRepository.revise(tx, id, { folders, outbound, proxy: change.proxy });
-      requireGeneration(`the tenant ${name}`, generation, tenant.generation - 1);
+      requireGeneration(`the department ${name}`, generation, tenant.generation - 1);
       const slices = await sliceRepository.renewSpecsOfLinuxDrvms(tx, id);
       await this.audit.append(tx, actor, 'tenant.set', `tenant/${name}`, id, change);
       return { tenant, slices };

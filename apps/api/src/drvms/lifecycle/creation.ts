@@ -184,7 +184,7 @@ export class Creation {
   made(response: LedgerResult): { operation: OperationView; drvm: DrvmView }[] {
     switch (response.refused) {
       case 'tenant':
-        throw new DrvsError('NotFound', 'the tenant was removed meanwhile', { field: 'tenant' });
+        throw new DrvsError('NotFound', 'the department was removed meanwhile', { field: 'tenant' });
       case 'name':
         throw nameTaken(this.tenant, response.name);
       case 'image':
@@ -234,7 +234,7 @@ function nodeGroupOf(
 }
 
 export function nameTaken(tenant: CreationTenant, name: string): DrvsError {
-  return new DrvsError('AlreadyExists', msg`the tenant ${tenant.name} has a DRVM named ${name}`, {
+  return new DrvsError('AlreadyExists', msg`the department ${tenant.name} has a DRVM named ${name}`, {
     field: 'name',
     hint: 'Choose another name, or delete that one first.',
   });

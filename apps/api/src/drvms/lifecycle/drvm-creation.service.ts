@@ -403,7 +403,7 @@ export class DrvmCreationService {
 
   async #requireQuota(tx: Transaction, tenantId: string, members: readonly BatchMember[]): Promise<void> {
     const tenant = await tx.tenant.findUnique({ where: { id: tenantId } });
-    if (!tenant) throw new DrvsError('NotFound', 'the tenant was removed meanwhile', { field: 'tenant' });
+    if (!tenant) throw new DrvsError('NotFound', 'the department was removed meanwhile', { field: 'tenant' });
     for (const { input, request } of members)
       if (input.onDemand) requireQuotaToStart(tenant.name, quotaOf(tenant), request.total);
     const asked = sumAmounts(members.map(({ input, request }) => chargeOf(input, request.total)));

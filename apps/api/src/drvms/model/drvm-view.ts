@@ -62,9 +62,9 @@ async function lookUp(tx: Transaction, reference: string): Promise<DrvmRow | und
     take: 2,
   });
   if (row && other) {
-    throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {
+    throw new DrvsError('InvalidInput', msg`several departments have a DRVM named ${reference}`, {
       field: 'drvm',
-      hint: msg`Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+      hint: msg`Name it with its department, for instance ${row.tenant.name}~${row.name}.`,
     });
   }
   return row;

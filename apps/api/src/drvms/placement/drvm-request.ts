@@ -65,7 +65,7 @@ export const NewDrvm = z.strictObject({
     .array(ApplicationName)
     .max(10)
     .optional()
-    .describe('For linux: those that its card offers; by default all'),
+    .describe('For linux: those that its card offers; by default jupyterlab and vscode'),
   /** vCPUs over all nodes. */
   cpu: z
     .number()
@@ -103,9 +103,9 @@ export type SettledDrvm = NewDrvm & { dvos: DvosKind };
 export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tenant'>): string {
   const reference = tenant ?? tenantId;
   if (reference !== null) return reference;
-  throw new DrvsError('InvalidInput', 'a DRVM belongs to a tenant', {
+  throw new DrvsError('InvalidInput', 'a DRVM belongs to a department', {
     field: 'tenant',
-    hint: 'Name the tenant; see `drvs tenant list`.',
+    hint: 'Name the department; see `drvs tenant list`.',
   });
 }
 

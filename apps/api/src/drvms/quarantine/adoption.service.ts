@@ -204,18 +204,18 @@ export class AdoptionService {
       throw new DrvsError(
         'InvalidInput',
         former
-          ? msg`${name} belonged to the tenant ${former}, which the database does not have`
-          : msg`the nodes do not know the tenant of ${name}`,
+          ? msg`${name} belonged to the department ${former}, which the database does not have`
+          : msg`the nodes do not know the department of ${name}`,
         {
           field: 'tenant',
-          hint: msg`Create it (\`drvs tenant create\`), or name one: \`drvs quarantine adopt ${name} --tenant TENANT\`.`,
+          hint: msg`Create it (\`drvs tenant create\`), or name one: \`drvs quarantine adopt ${name} --tenant DEPARTMENT\`.`,
         },
       );
     }
     if (!recorded || recorded.tenantId === tenant.id) return tenant;
     throw new DrvsError('InvalidInput', msg`${name} belongs to ${recorded.tenant.name}`, {
       field: 'tenant',
-      hint: 'Leave the tenant out.',
+      hint: 'Leave the department out.',
     });
   }
 
@@ -231,7 +231,7 @@ export class AdoptionService {
     if (now?.generation !== recorded?.generation)
       throw new DrvsError('StateConflict', msg`${name} was changed meanwhile`, { hint: 'Try again.' });
     if (await tx.drvm.count({ where: { tenantId, name, id: { not: drvmId } } })) {
-      throw new DrvsError('AlreadyExists', msg`the tenant has another DRVM named ${name}`, {
+      throw new DrvsError('AlreadyExists', msg`the department has another DRVM named ${name}`, {
         field: 'name',
         hint: msg`Choose a name: \`drvs quarantine adopt ${drvmId} --name NAME\`.`,
       });

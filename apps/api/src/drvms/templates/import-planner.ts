@@ -37,9 +37,9 @@ export class ImportPlanner {
       place: async (request) => {
         const reference = request.tenant ?? actor.tenantId;
         if (reference === null) {
-          throw new DrvsError('InvalidInput', 'a DRVM belongs to a tenant', {
+          throw new DrvsError('InvalidInput', 'a DRVM belongs to a department', {
             field: 'tenant',
-            hint: 'Name it in a column `tenant`, or use a template of a department.',
+            hint: 'Name it in a column `department`, or use a template of a department.',
           });
         }
         const tenant = await this.database.as(actor, (own) => findTenant(own, reference));

@@ -55,7 +55,7 @@ export class ViewerService {
         'StateConflict',
         'viewing as another user or department needs a session, not an API token',
         {
-          hint: 'Create a read-only token instead: `drvs token create NAME --tenant TENANT --role auditor --expires 15m`.',
+          hint: 'Create a read-only token instead: `drvs token create NAME --tenant DEPARTMENT --role auditor --expires 15m`.',
         },
       );
     const until = new Date(Date.now() + VIEW_AS_MS);
@@ -66,10 +66,14 @@ export class ViewerService {
       const department = user === undefined ? await tx.tenant.findFirst({ where }) : null;
       const found = person ?? department;
       if (!found)
-        throw new DrvsError('NotFound', msg`there is no ${field} ${user ?? tenant}`, {
-          field,
-          hint: msg`See \`drvs ${field} list\`.`,
-        });
+        throw new DrvsError(
+          'NotFound',
+          user === undefined ? msg`there is no department ${tenant}` : msg`there is no user ${user}`,
+          {
+            field,
+            hint: msg`See \`drvs ${field} list\`.`,
+          },
+        );
       const viewAsTenantId = person === null ? found.id : person.tenantId;
       await credentialRepository.setSessionView(tx, hash, {
         viewAsTenantId,

@@ -59,9 +59,9 @@ export class GroupsService {
     requirePermission(actor, 'group:write');
     const reference = asked ?? actor.tenantId;
     if (reference === null) {
-      throw new DrvsError('InvalidInput', 'a group belongs to a tenant', {
+      throw new DrvsError('InvalidInput', 'a group belongs to a department', {
         field: 'tenant',
-        hint: 'Name the tenant; see `drvs tenant list`.',
+        hint: 'Name the department; see `drvs tenant list`.',
       });
     }
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, reference));
@@ -127,9 +127,9 @@ export async function findGroup(tx: Transaction, reference: string): Promise<Gro
   if (!row)
     throw new DrvsError('NotFound', msg`there is no group ${reference}`, { hint: 'See `drvs group list`.' });
   if (!other) return row;
-  throw new DrvsError('InvalidInput', msg`several tenants have a group named ${reference}`, {
+  throw new DrvsError('InvalidInput', msg`several departments have a group named ${reference}`, {
     field: 'group',
-    hint: msg`Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+    hint: msg`Name it with its department, for instance ${row.tenant.name}~${row.name}.`,
   });
 }
 

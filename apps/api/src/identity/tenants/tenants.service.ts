@@ -107,7 +107,7 @@ export class TenantsService {
       const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight, allowedDvos };
       const row = await tenantRepository
         .create(tx, data)
-        .catch(alreadyExists(msg`there is already a tenant named ${name}`));
+        .catch(alreadyExists(msg`there is already a department named ${name}`));
       await this.audit.append(tx, actor, 'tenant.create', `tenant/${name}`, row.id, {
         quota,
         devices,
@@ -144,7 +144,7 @@ export class TenantsService {
       JSON.stringify(auditDetails(actor, { quota })),
     ]);
     if (!row) throw noTenant(reference);
-    requireGeneration(`the tenant ${row.name}`, generation, row.generationBefore);
+    requireGeneration(`the department ${row.name}`, generation, row.generationBefore);
     return viewOf(row, row.used, row.usedDevices, await this.#totals());
   }
 
@@ -159,7 +159,7 @@ export class TenantsService {
       const { id } = await findTenant(tx, reference);
       await lockTenant(tx, id);
       const before = await tx.tenant.findUniqueOrThrow({ where: { id } });
-      requireGeneration(`the tenant ${before.name}`, generation, before.generation);
+      requireGeneration(`the department ${before.name}`, generation, before.generation);
       const row = await tenantRepository.revise(tx, id, {
         ...(quota ? quotaColumns(quota) : {}),
         ...(devices ? { quotaDevices: changedDeviceQuota(deviceQuotaOf(before), devices) } : {}),
@@ -206,7 +206,7 @@ export class TenantsService {
     requirePermission(actor, 'tenant:write');
     await this.database.as(actor, async (tx) => {
       const row = await findTenant(tx, reference);
-      requireGeneration(`the tenant ${row.name}`, generation, row.generation);
+      requireGeneration(`the department ${row.name}`, generation, row.generation);
       const [drvms, users] = [
         await tx.drvm.count({ where: { tenantId: row.id } }),
         await tx.user.count({ where: { tenantId: row.id } }),
@@ -214,7 +214,7 @@ export class TenantsService {
       if (drvms > 0 || users > 0) {
         throw new DrvsError(
           'StateConflict',
-          msg`the tenant ${row.name} still has ${drvms} DRVMs and ${users} users`,
+          msg`the department ${row.name} still has ${drvms} DRVMs and ${users} users`,
           {
             hint: 'Delete or move them first.',
             details: { drvms, users },
@@ -222,14 +222,18 @@ export class TenantsService {
         );
       }
       if (await tx.image.count({ where: { tenantId: row.id } })) {
-        throw new DrvsError('StateConflict', msg`the tenant ${row.name} still has images`, {
+        throw new DrvsError('StateConflict', msg`the department ${row.name} still has images`, {
           hint: msg`Delete them first; see \`drvs image list --tenant ${row.name}\`.`,
         });
       }
       if (await tx.environment.count({ where: { tenantId: row.id } })) {
-        throw new DrvsError('StateConflict', msg`the tenant ${row.name} still has software environments`, {
-          hint: 'Delete them first.',
-        });
+        throw new DrvsError(
+          'StateConflict',
+          msg`the department ${row.name} still has software environments`,
+          {
+            hint: 'Delete them first.',
+          },
+        );
       }
       const admission = await tx.drvmShare.findFirst({
         where: { tenantId: row.id },
@@ -237,7 +241,7 @@ export class TenantsService {
       });
       if (admission) {
         const drvm = `${admission.drvm.tenant.name}~${admission.drvm.name}`;
-        throw new DrvsError('StateConflict', msg`the tenant ${row.name} is still admitted to ${drvm}`, {
+        throw new DrvsError('StateConflict', msg`the department ${row.name} is still admitted to ${drvm}`, {
           hint: msg`Withdraw it first: \`drvs drvm unshare ${drvm} department:${row.name}\`.`,
         });
       }
@@ -270,7 +274,7 @@ export async function readTenant(
 }
 
 const noTenant = (reference: string): DrvsError =>
-  new DrvsError('NotFound', msg`there is no tenant ${reference}`, {
+  new DrvsError('NotFound', msg`there is no department ${reference}`, {
     field: 'tenant',
     hint: 'See `drvs tenant list`.',
   });

@@ -166,7 +166,7 @@ async function limitOf(
   const field = 'drvm';
   if (!drvm) throw new DrvsError('NotFound', msg`there is no DRVM ${reference}`, { field });
   if (namesake)
-    throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {
+    throw new DrvsError('InvalidInput', msg`several departments have a DRVM named ${reference}`, {
       field,
       hint: 'Name it as DEPARTMENT~NAME.',
     });

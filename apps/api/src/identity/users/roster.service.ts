@@ -30,9 +30,9 @@ export class RosterService {
     requirePermission(actor, 'user:write');
     const reference = tenant ?? actor.tenantId;
     if (reference === null) {
-      throw new DrvsError('InvalidInput', 'a roster belongs to a tenant', {
+      throw new DrvsError('InvalidInput', 'a roster belongs to a department', {
         field: 'tenant',
-        hint: 'Name the tenant; see `drvs tenant list`.',
+        hint: 'Name the department; see `drvs tenant list`.',
       });
     }
     const { id: tenantId } = await this.database.as(actor, (tx) => findTenant(tx, reference));

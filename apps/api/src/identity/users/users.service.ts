@@ -181,7 +181,7 @@ export class UsersService {
     const tenant = await findTenant(tx, reference);
     // Outside row-level security too, another tenant is one that does not exist.
     if (actor.tenantId !== null && tenant.id !== actor.tenantId) {
-      throw new DrvsError('NotFound', msg`there is no tenant ${reference}`, { field: 'tenant' });
+      throw new DrvsError('NotFound', msg`there is no department ${reference}`, { field: 'tenant' });
     }
     return tenant.id;
   }

@@ -58,7 +58,7 @@ export class ViewerResolver {
     const authenticated = session.requireChanger();
     if (user && !tenant) return this.viewers.viewAs(authenticated, { user });
     if (tenant && !user) return this.viewers.viewAs(authenticated, { tenant });
-    throw new DrvsError('InvalidInput', 'give either a tenant or a user', { field: 'tenant' });
+    throw new DrvsError('InvalidInput', 'give either a department or a user', { field: 'tenant' });
   }
 
   @Mutation(() => Boolean, { description: 'Stops viewing as a tenant or user' })

@@ -119,8 +119,8 @@ export class SshLogins {
     const [link, ...others] = own.length > 0 ? own : found;
     if (link && others.every(({ row }) => row.id === link.row.id)) return link;
     if (link)
-      throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {
-        hint: msg`Name it with its tenant, for instance ${link.row.tenant.name}~${link.row.name}.`,
+      throw new DrvsError('InvalidInput', msg`several departments have a DRVM named ${reference}`, {
+        hint: msg`Name it with its department, for instance ${link.row.tenant.name}~${link.row.name}.`,
       });
     const errors = outcomes.map((outcome) => DrvsError.from((outcome as PromiseRejectedResult).reason));
     throw (

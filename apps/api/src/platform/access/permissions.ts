@@ -81,16 +81,16 @@ export function seesWholeCluster(actor: Actor): boolean {
 /** Roles that an actor may give to others, and to which tenant. @throws DrvsError NotAllowed or InvalidInput. */
 export function requireGrantable(actor: Actor, role: Role, tenantId: string | null): void {
   if (role === 'supra-admin' && tenantId !== null) {
-    throw new DrvsError('InvalidInput', 'a supra-admin belongs to no tenant', { field: 'tenant' });
+    throw new DrvsError('InvalidInput', 'a supra-admin belongs to no department', { field: 'tenant' });
   }
   if ((role === 'tenant-admin' || role === 'member') && tenantId === null) {
-    throw new DrvsError('InvalidInput', msg`a ${role} belongs to a tenant`, {
+    throw new DrvsError('InvalidInput', msg`a ${role} belongs to a department`, {
       field: 'tenant',
-      hint: 'Name the tenant.',
+      hint: 'Name the department.',
     });
   }
   if (actor.role === 'supra-admin') return;
   if (tenantId === null || tenantId !== actor.tenantId) {
-    throw new DrvsError('NotAllowed', msg`the role ${actor.role} may grant roles in its own tenant only`);
+    throw new DrvsError('NotAllowed', msg`the role ${actor.role} may grant roles in its own department only`);
   }
 }

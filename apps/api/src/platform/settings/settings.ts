@@ -53,7 +53,7 @@ const GroupRule = z
   })
   .refine(
     ({ role, tenant }) => role === 'auditor' || (role === 'supra-admin') === (tenant === null),
-    'a member or tenant-admin needs a tenant, and a supra-admin has none',
+    'a member or tenant-admin needs a department, and a supra-admin has none',
   );
 export type GroupRule = z.infer<typeof GroupRule>;
 const IdentityProvider = z.strictObject({
@@ -163,7 +163,7 @@ export const SETTINGS = {
       .max(50)
       .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, 'a name is listed twice'),
     default: [],
-    about: 'web applications besides JupyterLab and VS Code, each with a name, a title, a command and a port',
+    about: 'web applications besides the built-in ones, each with a name, a title, a command and a port',
   }),
   'operations.atOnce': setting({
     schema: places,
