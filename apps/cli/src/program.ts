@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { groupCommands } from './command-groups.js';
 import { registerAccount } from './commands/account.js';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
@@ -28,6 +29,7 @@ import { registerInventory } from './commands/inventory.js';
 import { registerJob } from './commands/job.js';
 import { registerLoan } from './commands/loan.js';
 import { registerLogin } from './commands/login.js';
+import { registerLti } from './commands/lti.js';
 import { registerMail } from './commands/mail.js';
 import { registerNode } from './commands/node.js';
 import { registerOperation } from './commands/operation.js';
@@ -84,6 +86,7 @@ export function buildProgram(shell: Shell): Command {
   registerUser(program, shell);
   registerGroup(program, shell);
   registerCourse(program, shell);
+  registerLti(program, shell);
   registerAssignment(program, shell);
   registerToken(program, shell);
   registerSession(program, shell);
@@ -138,5 +141,6 @@ export function buildProgram(shell: Shell): Command {
   registerProtocols(program, shell);
   registerCompletion(program, shell);
   addExamples(program);
+  groupCommands(program);
   return program;
 }

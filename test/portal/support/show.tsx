@@ -31,6 +31,13 @@ export async function fill(field: HTMLElement, text: string): Promise<void> {
   if (text !== '') await user.paste(text);
 }
 
+/** Opens the page's only menu. This DOM has no popovers. */
+export async function openMenu(): Promise<void> {
+  const menu = await screen.findByRole('menu', { hidden: true });
+  menu.hidePopover = () => {};
+  menu.dispatchEvent(Object.assign(new Event('toggle'), { newState: 'open' }));
+}
+
 interface Setting {
   api?: Fixtures;
   /** Every role but the supra-administrator belongs to the department `quimica`. */
@@ -48,7 +55,7 @@ export async function show(
   { api: fixtures, role = 'supra-admin', locale = 'en', address = '/' }: Setting = {},
 ): Promise<FixtureApi> {
   const me = { id: 'ana', name: 'ana', role, tenant: role === 'supra-admin' ? null : 'quimica' };
-  const api = new FixtureApi({ me, site: aSite(), mailFailures: [], ...fixtures });
+  const api = new FixtureApi({ me, site: aSite(), mailFailures: [], ltiPlatforms: [], ...fixtures });
   shown.push(api);
   document.documentElement.lang = locale;
   history.replaceState(null, '', address);

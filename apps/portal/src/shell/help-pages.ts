@@ -28,6 +28,9 @@ export const HELP_PAGES: Readonly<Record<string, string>> = {
   '/jobs': 'start/researcher.md',
   '/jobs/history': 'using/job-history.md',
   '/login': 'operating/accounts.md',
+  '/lti': 'using/lti.md#students',
+  '/lti/connect': 'using/lti.md#existing-accounts',
+  '/lti/link': 'using/lti.md#link-a-course',
   '/network': 'using/network.md#external-hosts',
   '/nodes': 'operating/inventory.md',
   '/nodes/[name]': 'using/portal.md#the-cluster',
@@ -62,7 +65,11 @@ const pageIn = (pages: Readonly<Record<string, string>>, path: string): string |
   Object.entries(pages).find(([route]) => matches(route, path))?.[1];
 
 /** The page for a path of the portal; the manual's contents for a path without one. */
-export function helpPageOf(path: string, { role, locale }: { role?: string; locale?: string } = {}): string {
+export function helpPageOf(
+  path: string,
+  { role, teaches, locale }: { role?: string; teaches?: boolean; locale?: string } = {},
+): string {
+  if (role === 'member' && teaches && path === '/') return 'start/teacher.md';
   const page = (role === 'member' && pageIn(MEMBER_PAGES, path)) || (pageIn(HELP_PAGES, path) ?? 'README.md');
   return (locale === 'es' && SPANISH_PAGES[page]) || page;
 }

@@ -1,6 +1,7 @@
 import {
-  ApplicationName,
+  type ApplicationName,
   capabilitiesOf,
+  DEFAULT_APPLICATIONS,
   type HomeView,
   type PersonalQuotaView,
   reviveMessage,
@@ -139,7 +140,7 @@ async function homeDrvms(
       expiresAt: lease?.endsAt.toISOString() ?? null,
       deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
       applications: capabilitiesOf(dvos).logins
-        ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
+        ? ((request as { applications?: ApplicationName[] }).applications ?? [...DEFAULT_APPLICATIONS])
         : [],
       idle:
         lease?.idleAction && lease.idleAfterSeconds
@@ -166,7 +167,8 @@ async function addCourses(tx: Transaction, drvms: HomeView['drvms']): Promise<vo
   for (const { id, course, name, path, dueAt } of rows) {
     const drvm = drvms.find((each) => each.id === id)!;
     drvm.course = course;
-    if (dueAt !== null && dueAt > new Date())
+    // No copy is taken of a DRVM that is deleted by then.
+    if (dueAt !== null && dueAt > new Date() && (drvm.deletesAt === null || dueAt < new Date(drvm.deletesAt)))
       drvm.assignments.push({ name, path, dueAt: dueAt.toISOString() });
   }
 }
