@@ -27,7 +27,7 @@ it.each([
   async (locale, desktop) => {
     await show(<ApplicationsDialog drvm="lab" name="lab" hasQueue onClose={() => undefined} />, {
       locale,
-      api: { applications, sshServer: { port: null, fingerprint: '' } },
+      api: { applications, sshServer: { port: null, fingerprint: '' }, sshKeys: [] },
     });
     for (const [name, title] of [
       ['rstudio', 'RStudio'],
