@@ -1,7 +1,9 @@
 import { decodeFrame } from '@drvs/contracts';
 import { afterEach, expect, it, jest } from '@jest/globals';
+import { DrvmCard } from '../../apps/portal/src/app/(portal)/drvm-card.js';
 import { FilesScreen } from '../../apps/portal/src/app/(portal)/drvms/[name]/files/files-screen.js';
 import { Uploads, useUploads } from '../../apps/portal/src/app/(portal)/drvms/[name]/files/uploads.js';
+import { PENDING } from './support/fixture-api.js';
 import { aDrvm, dvosKinds } from './support/fixtures.js';
 import { fill, screen, show, user, waitFor, within } from './support/show.js';
 
@@ -61,6 +63,21 @@ it.each([
 ])("the Files screen of a DRVM with %s accounts opens the viewer's home", async (accounts, path) => {
   const api = await showFiles(null, { accounts });
   await waitFor(() => expect(api.callsOf('files').at(-1)).toMatchObject({ path }));
+});
+
+it.each([
+  ['loaded', dvosKinds],
+  ['not yet loaded', PENDING],
+])('the link on a card leaves the folder to Files, with the kinds %s', async (_, kinds) => {
+  const drvm = {
+    ...aDrvm({ dvos: 'linux', memoryMiB: 256, diskGiB: 1 }),
+    access: 'use',
+    applications: [],
+    assignments: [],
+  };
+  await show(<DrvmCard drvm={drvm} />, { api: { dvosKinds: kinds, sshServer: PENDING } });
+  await screen.findByRole('link', { name: kinds === PENDING ? 'Files' : 'Jobs' });
+  expect(screen.getByRole('link', { name: 'Files' }).search).toBe('?id=aula-id');
 });
 
 it('/home offers no upload, and hides the folder of DRVS', async () => {

@@ -19,7 +19,7 @@ const left = { ...own, name: 'old~10001', project: null, isOwn: false };
 it("the Files screen leads to the viewer's project folders, and shows their use", async () => {
   const drvm = aDrvm({ dvos: 'linux', accounts: 'personal' });
   const api = await show(<FilesScreen name={drvm.name} id={drvm.id} />, {
-    api: { drvm, dvosKinds, files: [], projectFolders: [own, left] },
+    api: { drvm, dvosKinds, files: [], file: { kind: 'directory' }, projectFolders: [own, left] },
   });
   await user.click(await screen.findByRole('button', { name: 'optics' }));
   await waitFor(() => expect(api.callsOf('files').at(-1)).toMatchObject({ path: own.path }));
