@@ -1,6 +1,6 @@
 import { DrvsError, msg, textFields } from '@drvs/contracts';
 import { adviceFor } from '@drvs/policy';
-import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { notifications, notificationsStore } from '@mantine/notifications';
 import { act } from '@testing-library/react/pure.js';
 import { PasswordForm } from '../../apps/portal/src/app/(portal)/account/password-form.js';
@@ -27,10 +27,9 @@ const shownText = () => screen.getByTestId('signed-in').textContent;
 const expectNotice = (notice) =>
   waitFor(() => expect(notificationsStore.getState().notifications).toMatchObject([notice]));
 
-afterEach(() => {
-  notifications.clean();
-  jest.restoreAllMocks();
-});
+// Test files in one worker share the notices.
+beforeEach(() => notifications.clean());
+afterEach(() => void jest.restoreAllMocks());
 
 describe('the notice after an action', () => {
   it.each([

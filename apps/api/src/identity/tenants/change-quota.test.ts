@@ -20,6 +20,14 @@ afterAll(async () => {
 const change = (body: object, headers?: Record<string, string>) =>
   api.admin.patch<TenantView & Problem>('/tenants/fisica', body, headers);
 
+it('the refusal to remove a department counts what it has', async () => {
+  (await api.admin.post('/tenants', { name: 'arte' })).expect(201);
+  (await api.admin.post('/users', { name: 'frida', role: 'member', tenant: 'arte' })).expect(201);
+  expect((await api.admin.delete('/tenants/arte')).expect(409).detail).toBe(
+    'the department arte is not empty (DRVMs: 0, people: 1)',
+  );
+});
+
 describe('a change of a quota', () => {
   it('changes the classes that are named, lifts those that are null, and shows what is held', async () => {
     (

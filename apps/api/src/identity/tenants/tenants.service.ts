@@ -214,7 +214,7 @@ export class TenantsService {
       if (drvms > 0 || users > 0) {
         throw new DrvsError(
           'StateConflict',
-          msg`the department ${row.name} still has ${drvms} DRVMs and ${users} users`,
+          msg`the department ${row.name} is not empty (DRVMs: ${drvms}, people: ${users})`,
           {
             hint: 'Delete or move them first.',
             details: { drvms, users },
