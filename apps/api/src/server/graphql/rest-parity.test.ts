@@ -129,6 +129,7 @@ const COUNTERPARTS = {
     readText: 'textFile',
     saveText: 'saveTextFile',
     rename: 'renameFile',
+    setMode: 'setFileMode',
   },
   groups: {
     list: 'groups',
