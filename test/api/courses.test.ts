@@ -858,6 +858,7 @@ test('every route and field of a course refuses members and other departments, a
     ...{ assignment: 'absent', user: 'nobody', role: 'teacher', dueAt: '2020-01-01T00:00:00Z' },
     SoftwareInput: { packages: ['numpy'] },
     FeedbackInput: { comment: 'good' },
+    ticket: 'absent',
     CourseExtensionInput: { bySeconds: DAY_S },
   };
   const bodies = {
@@ -867,19 +868,20 @@ test('every route and field of a course refuses members and other departments, a
     'courseSetup.buildEnvironment': samples.SoftwareInput,
     'feedback.give': samples.FeedbackInput,
     'courses.invite': {},
+    'lti.link': { ticket: samples.ticket },
     'teaching.create': { name: 'tp', path: '/home', dueAt: samples.dueAt },
   };
   const calls = [...restCalls(bodies), ...graphqlCalls()].filter(({ required }) =>
     required.includes('course'),
   );
-  expect(calls).toHaveLength(49);
+  expect(calls).toHaveLength(57);
   const [member, auditor] = [await clientOf('m1'), await site.api.clientFor('auditor', 'physics')];
   const outsider = await site.api.clientFor('tenant-admin', 'geology');
   for (const { name, isRead, send } of calls) {
     const codes = [];
     for (const { token } of [member, outsider, auditor])
       codes.push((await send(site.api.url, token, samples)).code);
-    const isAudited = isRead && !/collect|archive|submissions/.test(name);
+    const isAudited = isRead && !/collect|archive|submissions|^lti/.test(name);
     expect([name, ...codes]).toEqual([name, 'NotAllowed', 'NotFound', isAudited ? null : 'NotAllowed']);
   }
   expect((await outsider.get('/courses')).expect(200).items).toEqual([]);
@@ -889,13 +891,15 @@ test('every route and field of a course refuses members and other departments, a
   const staff = await Promise.all(['aide', 'prof', 'peer'].map(clientOf));
   for (const { name, isRead, send } of calls) {
     const isTeaching =
-      /handOut|retry|withdraw|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse/i.test(
+      /handOut|retry|withdraw|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse|lti\.sync|syncLti/i.test(
         name,
       );
     const refused = [];
     for (const { token } of staff) {
       const { code, text } = await send(site.api.url, token, samples);
-      refused.push(code === 'NotAllowed' || /there is no course|"result":null/.test(text));
+      // The course has no link, so those fields are also null for the people who may use them.
+      const hidden = /lti/i.test(name) ? /there is no course/ : /there is no course|"result":null/;
+      refused.push(code === 'NotAllowed' || hidden.test(text));
     }
     expect([name, ...refused]).toEqual([name, !isRead, !isRead && !isTeaching, true]);
   }
