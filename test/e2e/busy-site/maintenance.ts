@@ -99,7 +99,9 @@ async function maintain(machines: Machines, pinned) {
   await expectServedWithout('node1');
   await machines.boot('node1', FAULT);
   expect(JSON.stringify((await untilEnded()).error)).toContain(`node1 failed its health check: ${FAULT}`);
-  expect(await run('ssh lab@drvs sinfo -R', 'eva')).toContain(FAULT);
+  await until('the DRVM has the reason', async () =>
+    (await run('ssh lab@drvs sinfo -R', 'eva')).includes(FAULT),
+  );
   await machines.repair('node1');
   await stack.json('op', 'retry', id);
 
