@@ -18,7 +18,8 @@ export interface Machines {
   backupIntervalMs: number;
 }
 
-const RELEASE = '/home/shared/release';
+/** In eva's home, since she may belong to another department. */
+const RELEASE = 'release';
 const FAULT = 'bad memory';
 const until = (what, condition) => eventually(what, condition, SLOW_MS);
 const untilJob = (id, fields) =>
@@ -61,6 +62,7 @@ export async function expectUnnoticedMaintenance(machines: Machines) {
   await expectSessions();
   await expectSameJobsRun();
   await expectResults();
+  await run('ssh lab@drvs touch end', 'eva');
   await untilJob(pinned, { state: 'COMPLETED', restarts: 0 });
   expect(await outputOf('eva', pinned)).toBe('pinned\n');
   await stack.json('backup', 'verify', 'lab');
@@ -76,7 +78,7 @@ async function startService() {
 
 async function startPinnedJob({ pinnedPython }: Machines) {
   const wait = (condition) => `while ${condition}: time.sleep(2)`;
-  const python = `${pinnedPython(wait(`not os.path.exists("${RELEASE}")`))}\n${wait('os.path.exists("/home/shared/hold")')}`;
+  const python = `${pinnedPython(wait(`not os.path.exists("${RELEASE}")`))}\n${wait('not os.path.exists("end")')}`;
   const id = await submit(
     'eva',
     '-w node2 --mem=25 --open-mode=append',
