@@ -60,15 +60,22 @@ const FULL_QUEUE = {
       return { moves: here.map(({ pid }) => ({ pid, to: targets.toSorted().at(-1) })), saves: [], waits: [] };
     tasks = tasks.filter(({ isEnding }) => !isEnding);
     const saved = here.filter(({ job }) => job && saves);
+    const small = here.filter(({ isSmall }) => isSmall);
     return {
-      moves: [],
+      moves: small.map(({ pid }) => ({ pid, to: targets[0] })),
       saves: saved.map(({ job, pid }) => ({ job, name: 'train', user: 'ana', pids: [pid], bytes: MIB })),
-      waits: here.filter((each) => !saved.includes(each)).map(({ pid }) => ({ pid, reason: 'no room' })),
+      waits: here
+        .filter((each) => ![...saved, ...small].includes(each))
+        .map(({ pid }) => ({ pid, reason: 'no room' })),
     };
   },
-  'job.resumeInPlace': () => [],
+  'job.resumeInPlace'({ jobs }) {
+    for (const each of tasks) if (jobs.includes(each.job)) each.node = 'n1';
+    return jobs;
+  },
   'job.save'({ job }) {
     const saved = tasks.find((each) => each.job === job);
+    saved.pinned = saved.refusal;
     if (saved.refusal) throw new DrvsError('StateConflict', saved.refusal);
     disturbed.push(job);
     saved.node = '';
@@ -738,6 +745,22 @@ describe('on a full cluster', () => {
       expect(disturbed).toEqual([]);
       tasks.pop();
       expect([(await drain(requeue)).error, disturbed]).toEqual([null, [7]]);
+    },
+    TEST_MS,
+  );
+
+  test.each([
+    ['moved', { isSmall: true }],
+    ['saved', { job: 8 }],
+  ])(
+    'a saved job continues when CRIU refuses a task that is %s, and the next attempt leaves it alone',
+    async (_how, more) => {
+      await fill();
+      tasks = [task(1, 'n1', { job: 7 }), task(2, 'n1', { refusal: 'a memfd', ...more })];
+      for (let attempt = 0; attempt < 2; attempt++) {
+        expect((await drain({ atLimit: 'save' })).error.message).toContain('a memfd');
+        expect([disturbed, tasks[0].node]).toEqual([[7], 'n1']);
+      }
     },
     TEST_MS,
   );

@@ -115,7 +115,7 @@ export class SliceEmptier {
       await slice.beforeRound?.(left, round);
       if (pauseMs > 0) await delay(pauseMs, undefined, { signal: options.signal });
 
-      const done = await this.#round(slice, drvm, { ...options, key: `${options.key}.${round}` });
+      const done = await this.#round(slice, drvm, rows, { ...options, key: `${options.key}.${round}` });
       result.moved = addMoves(result.moved, done.moved);
       result.savedJobs.push(...done.savedJobs);
       for (const [pid, refusal] of done.refusals) refusals.set(pid, refusal);
@@ -151,14 +151,29 @@ export class SliceEmptier {
     return this.access.call(primarySliceOf(drvm).nodeId, drvmId, 'job.planDrain', params, options);
   }
 
-  async #round(slice: Emptying, drvm: SpecifiedDrvm, options: MoveOptions): Promise<Round> {
-    const targets = await slice.forcedTo?.(drvm);
-    if (targets === undefined) {
-      const plan = await this.plan(slice, options);
-      if (plan.waits.length === 0 || plan.saves.length === 0) return this.#follow(slice, plan, options);
+  /** No job is saved while a task has to stay. A task that was refused before is tried first, since only that shows whether it stays. */
+  async #planRound(slice: Emptying, rows: ProcessRow[], options: MoveOptions): Promise<JobDrainPlan> {
+    const plan = await this.plan(slice, options);
+    const pinned = new Set(rows.flatMap((row) => (row.pinned ? row.pid : [])));
+    const movesPinned = ({ moves }: JobDrainPlan): boolean => moves.some(({ pid }) => pinned.has(pid));
+    if (plan.saves.length > 0 && (plan.waits.length > 0 || movesPinned(plan))) {
       const withoutSaves = await this.plan({ ...slice, saves: false }, options);
-      return this.#follow(slice, { ...withoutSaves, waits: plan.waits }, options);
+      if (plan.waits.length > 0 || movesPinned(withoutSaves)) return { ...withoutSaves, waits: plan.waits };
     }
+    const rankOf = ({ pids }: JobDrainPlan['saves'][number]): number =>
+      pids.some((pid) => pinned.has(pid)) ? 0 : 1;
+    return { ...plan, saves: plan.saves.toSorted((a, b) => rankOf(a) - rankOf(b)) };
+  }
+
+  async #round(
+    slice: Emptying,
+    drvm: SpecifiedDrvm,
+    rows: ProcessRow[],
+    options: MoveOptions,
+  ): Promise<Round> {
+    const targets = await slice.forcedTo?.(drvm);
+    if (targets === undefined)
+      return this.#follow(slice, await this.#planRound(slice, rows, options), options);
     if (!canForcePlan(drvm)) {
       const spread = (leaving: ProcessRow[], all: ProcessRow[]): Map<number, string> =>
         spreadProcesses(leaving, roomsOf(drvm, targets, all));

@@ -25,7 +25,8 @@ import {
 import { UpgradeSteps } from './upgrade-steps.js';
 
 const MAX_RECHECKS = 2;
-const TRANSIENT_RETRY_MS = 60_000;
+/** Only a move shows whether some obstacles have gone, and it pauses the task. So the pause between two attempts doubles. */
+const RETRY = { leastMs: 60_000, mostMs: 600_000 };
 /** For requeued jobs and ended tasks to exit, after SIGTERM and then SIGKILL. */
 const REQUEUE_MS = 90_000;
 /** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
@@ -154,7 +155,7 @@ export class DrainStep {
     let id = await this.support.childOf(cause, operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
       return { skipped: 'it has no container that a drain can replace' };
-    for (let logged = '', rechecks = 0; ; id = null) {
+    for (let logged = '', rechecks = 0, retryMs = RETRY.leastMs; ; id = null) {
       const deadline = new Deadline(Math.max(untilMs - Date.now(), UPGRADE_AWAY_MS));
       if (id === null) await this.support.untilUp(node, deadline, waiting);
       if (turn && id === null) await this.#takeTurn(node, turn, context, signal);
@@ -179,13 +180,9 @@ export class DrainStep {
         await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
         // A slice that was busy, or a move that failed, shows in no check.
         const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
-        await this.waits.untilChanged(
-          node,
-          before,
-          early,
-          isTransient ? Math.min(untilMs, Date.now() + TRANSIENT_RETRY_MS) : untilMs,
-          waiting,
-        );
+        const retryAt = Math.min(untilMs, Date.now() + (isTransient ? RETRY.leastMs : retryMs));
+        await this.waits.untilChanged(node, before, early, retryAt, waiting);
+        retryMs = Math.min(RETRY.mostMs, 2 * retryMs);
         continue;
       }
       // The limit has passed during this attempt.

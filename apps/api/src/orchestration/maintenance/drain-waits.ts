@@ -9,7 +9,7 @@ import {
   msg,
   reviveMessage,
 } from '@drvs/contracts';
-import { Deadline, forEachConcurrently } from '@drvs/drvmm-core/async';
+import { forEachConcurrently } from '@drvs/drvmm-core/async';
 import type { DrainMeasures } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -27,8 +27,6 @@ import { earlyMeasuresOf, type MaintainedNode, type MaintenanceWork } from './ma
 
 /** A check reads every task on the node, so the pause between two grows with the wait. */
 const POLL = { leastMs: 2_000, mostMs: 30_000, ofWait: 0.1 };
-/** Only a move shows whether some obstacles have gone, and it pauses the task. */
-const RETRY_ANYWAY_MS = 600_000;
 const MAX_TASKS_NAMED = 10;
 /** To find the tasks with an obstacle, then the rest of a slice that still stays, and to confirm the result. */
 const MAX_PREVIEWS = 3;
@@ -87,8 +85,8 @@ export class DrainWaits {
     untilMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const [retry, beganMs] = [new Deadline(RETRY_ANYWAY_MS), Date.now()];
-    while (!retry.hasPassed && Date.now() < untilMs) {
+    const beganMs = Date.now();
+    while (Date.now() < untilMs) {
       const pauseMs = Math.min(POLL.mostMs, Math.max(POLL.leastMs, POLL.ofWait * (Date.now() - beganMs)));
       await delay(Math.min(pauseMs, untilMs - Date.now()), undefined, { signal });
       const now = await this.observe(node, measures);

@@ -28,7 +28,6 @@ import { reservationsOf } from '../reservations/reserved-rooms.js';
 import { checkStart, type StartDeps, startJob } from '../running/job-start.js';
 import { heldPartsOf } from '../running/job-tasks.js';
 import type { Runs } from '../running/runs.js';
-import { jobSlices } from './capacity.js';
 import { Forecast, type ForecastInput } from './forecast.js';
 import { NodeRules } from './node-rules.js';
 import type { Obstacle } from './obstacle.js';
@@ -36,6 +35,7 @@ import { Preemption } from './preemption.js';
 import { Prospects } from './prospects.js';
 import { type PreparedViews, RunningJobs } from './running-jobs.js';
 import { StartFailures } from './start-failures.js';
+import { freeRooms } from './task-groups.js';
 import { ownReasonOf, WaitingJobs, type WaitingList } from './waiting-jobs.js';
 
 /** Bounds a pass, and the burst of starts that the pool and the nodes get from it. */
@@ -218,15 +218,11 @@ export class Scheduling {
     if (!job || !isSaved(job) || job.isHeld || deps.jobs.isBusy(job)) return false;
     if (table.submissionOf(job).isPreemptible) return false;
     const parts = heldPartsOf(deps, job);
-    const rooms = jobSlices(deps).map(({ offered }) => ({ ...offered, parts: 0 }));
-    for (const taken of [...this.running().map((each) => each.parts), deps.jobs.reservedRooms])
-      occupy(rooms, taken);
-    if (
-      !parts.every((part) =>
-        rooms.some((room) => room.node === part.node && hasRoomFor(room, { ...part, scratchMiB: 0 })),
-      )
-    )
-      return false;
+    const rooms = freeRooms(deps, this.running(), { includesClosed: true });
+    for (const part of parts) {
+      if (!rooms.some((room) => room.node === part.node && hasRoomFor(room, part))) return false;
+      occupy(rooms, [part]);
+    }
     resumeJob(deps, job, parts, this.#failures);
     return true;
   }

@@ -35,9 +35,15 @@ export function groupsOn(deps: JobDeps<'table' | 'spec' | 'peers'>, node: string
 }
 
 /** What the open slices have left beside these jobs, and beside the reservations that are active or about to be. */
-export function freeRooms(deps: CapacityDeps & JobDeps, running: readonly RunningJob[]): TargetRoom[] {
+export function freeRooms(
+  deps: CapacityDeps & JobDeps,
+  running: readonly RunningJob[],
+  { includesClosed = false } = {},
+): TargetRoom[] {
   const rooms = jobSlices(deps).flatMap(({ isOpen, offered, keptMiB }) =>
-    isOpen ? { ...offered, keptMiB, scratchMiB: deps.jobs.scratch.offeredMiB(offered.node), parts: 0 } : [],
+    isOpen || includesClosed
+      ? { ...offered, keptMiB, scratchMiB: deps.jobs.scratch.offeredMiB(offered.node), parts: 0 }
+      : [],
   );
   for (const { parts } of running) occupy(rooms, parts);
   occupy(rooms, deps.jobs.reservedRooms);
