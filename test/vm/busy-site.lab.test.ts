@@ -7,7 +7,7 @@ import { eventually } from '../support/stack.js';
 import { soon, startSite } from './site/site.js';
 
 /** Under emulation, backups without a break take two thirds of the nodes' CPU time. */
-const BACKUP_INTERVAL_MS = 150_000;
+const BACKUP_INTERVAL_MS = 420_000;
 const FAULT_FILE = '/etc/drvs/fault';
 const LICENCE_PORT = 27_000;
 /** The network and the mounts are set up after the boot, so the agent must not start by itself. */

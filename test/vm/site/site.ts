@@ -107,9 +107,11 @@ async function boot(resources, folder, apiPort, hardware) {
     `stream,server=${listens},addr.type=unix,addr.path=${folder}/${node}.cable`;
   const start = (name, number, ...networks) =>
     resources.use(new Machine(folder, name, number, networks, hardware));
-  const server = start('files', 20, networkToApi(apiPort), ...NODES.map((node) => cable(node, 'on')));
-  await soon('the server listens', () => NODES.every((node) => existsSync(`${folder}/${node}.cable`)));
-  const machines = [server, ...NODES.map((node, nth) => start(node, 21 + nth, cable(node, 'off')))];
+  // QEMU 7.2 blocks in a write to a socket that it has accepted, so a node that reboots would stop a switch that listens.
+  const nodes = NODES.map((node, nth) => start(node, 21 + nth, cable(node, 'on')));
+  await soon('the nodes listen', () => NODES.every((node) => existsSync(`${folder}/${node}.cable`)));
+  const server = start('files', 20, networkToApi(apiPort), ...NODES.map((node) => cable(node, 'off')));
+  const machines = [server, ...nodes];
   await Promise.all(machines.map((machine) => machine.untilUp()));
   return machines;
 }
