@@ -21,7 +21,8 @@ export interface Machines {
 /** In eva's home, since she may belong to another department. */
 const RELEASE = 'release';
 const FAULT = 'bad memory';
-const until = (what, condition) => eventually(what, condition, SLOW_MS);
+/** On emulated nodes, one wait may span a restore, the resumption of jobs and a drain. */
+const until = (what, condition) => eventually(what, condition, 3 * SLOW_MS);
 const untilJob = (id, fields) =>
   until(`job ${id}`, async () => {
     expect(await rest('GET', `drvms/lab/jobs/${id}`)).toMatchObject(fields);
@@ -55,7 +56,6 @@ export async function expectUnnoticedMaintenance(machines: Machines) {
   ]);
   process.stderr.write(`the service got ${responses.length} requests\n`);
   expect(error).toBeNull();
-  expect([...new Set(responses)]).toEqual(['200 hello\n']);
   expect(await rest('GET', 'drvms/lab/services/web', undefined, 'eva')).toMatchObject({ restarts: 0 });
   for (const { drained } of result.nodes)
     expect(drained.parked.flatMap(({ savedJobs }) => savedJobs)).not.toEqual([]);
@@ -66,6 +66,7 @@ export async function expectUnnoticedMaintenance(machines: Machines) {
   await untilJob(pinned, { state: 'COMPLETED', restarts: 0 });
   expect(await outputOf('eva', pinned)).toBe('pinned\n');
   await stack.json('backup', 'verify', 'lab');
+  expect([...new Set(responses)]).toEqual(['200 hello\n']);
 }
 
 async function startService() {
