@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DrvmView, MaintenanceOutcome, NodeView, OperationView } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { measure } from '../../apps/api/src/monitoring/alerts/measurements.js';
 import { NodeHealth } from '../../apps/api/src/orchestration/failure/node-health.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
@@ -151,6 +152,7 @@ describe('the maintenance of all nodes', () => {
     );
     expect(await stateOf('node2')).toBe('draining');
     expect(await database.unrestricted.event.count({ where: { kind: 'maintenance.blocked' } })).toBe(1);
+    expect(await measure(database.unrestricted as never, 'operation.failed')).toEqual([]);
     await rest('DELETE', `drvms/${blocker}`);
     expect(await ended(id)).toMatchObject({ state: 'succeeded', error: null });
     expect([rebooted, await nodeStates()]).toEqual([['node1', 'node3', 'node2'], Array(3).fill('up')]);

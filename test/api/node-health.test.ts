@@ -70,6 +70,9 @@ test('a command that fails on every node alerts, and cordons none', async () => 
   expect(await Promise.all(['n1', 'n2', 'n3'].map(sparedBecause))).toEqual(['common', 'common', 'common']);
   expect(await db().node.count({ where: { wantedState: 'active' } })).toBe(3);
   expect(await alerting()).toHaveLength(3);
+  expect((await rest('POST', 'diagnosis', {})).findings).toContainEqual(
+    expect.objectContaining({ check: 'health', subject: 'n1', status: 'failed', detail: 'bad fan' }),
+  );
 });
 
 test("a prolog that fails for one person's jobs alerts, and takes the node from nobody else", async () => {

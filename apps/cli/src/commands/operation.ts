@@ -95,7 +95,8 @@ export function registerOperation(program: Command, shell: Shell): void {
       .argument('<id>')
       .action(async (id: string) => {
         const view = await shell.api.post(`/operations/{id}/${action}`, { id });
-        shell.result(view, () => `${id}: ${view.state}\n`);
+        const isCancelling = action === 'cancel' && view.endedAt === null;
+        shell.result(view, () => `${id}: ${isCancelling ? 'cancelling' : view.state}\n`);
       });
   }
 }

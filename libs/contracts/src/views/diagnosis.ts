@@ -25,6 +25,7 @@ export const Finding = z.object({
     'moves',
     'shared-accounts',
     'mail',
+    'health',
   ]),
   subject: z.string().describe("A node's name, or `cluster`"),
   status: z.enum(['ok', 'warning', 'failed']),

@@ -76,10 +76,13 @@ const SQL: Readonly<
   'drvm.degraded': `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id, d.id::text AS drvm_id,
     (CASE WHEN d.state IN ('degraded', 'failed') THEN 1 ELSE 0 END)::float8 AS value
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id`,
+  // A maintenance tries again while a node is not empty, and fails itself if it gives up.
   'operation.failed': `SELECT CASE WHEN t.name IS NULL THEN 'cluster' ELSE 'tenant/' || t.name END AS subject,
     o.tenant_id::text AS tenant_id, count(*)::float8 AS value
     FROM operation o LEFT JOIN tenant t ON t.id = o.tenant_id
-    WHERE o.ended_at > now() - interval '${WINDOW}' AND o.state IN ('failed', 'compensated') GROUP BY o.tenant_id, t.name`,
+    WHERE o.ended_at > now() - interval '${WINDOW}' AND o.state IN ('failed', 'compensated')
+      AND (o.error @> '{"code": "NodeNotEmpty"}' AND o.params->>'cause' ~ '^[0-9a-f-]{36}[.]') IS NOT TRUE
+    GROUP BY o.tenant_id, t.name`,
   'power.failed': `SELECT 'node/' || coalesce(node, '-') AS subject, NULL::text AS tenant_id, count(*)::float8 AS value
     FROM event WHERE kind IN ('node.power-failed', 'node.quarantined') AND at > now() - interval '${WINDOW}' GROUP BY node`,
   'backup.failed': `SELECT subject, tenant_id::text, max(drvm_id::text) AS drvm_id, count(*)::float8 AS value FROM (

@@ -1,6 +1,8 @@
 import {
   DrvsError,
   type Finding,
+  HealthView,
+  joinMessages,
   type Localizable,
   msg,
   type NodeCheckItem,
@@ -49,6 +51,7 @@ export async function checkNode(
       cgroups: cgroupsOf(inventory),
       ports: await checkPorts(),
       disk: diskOf(item('disk'), inventory, node.used),
+      health: healthOf(node),
       ...linuxOf(inventory),
       ...(node.agentVersion === version &&
         (await agent.call('node.diagnose', {}, { timeoutMs: 2 * RESPONSE_WITHIN_MS })).result),
@@ -63,6 +66,16 @@ export function checkDownNode({ name, agentVersion }: CheckedNode, version: stri
   return refusal
     ? { agent: failed(refusal.texts.message, refusal.texts.hint!) }
     : agentIsDown(name, msg`it is down`);
+}
+
+/** From the node's last periodic check. */
+function healthOf({ name, health }: CheckedNode): Verdict | undefined {
+  const faults = HealthView.safeParse(health)
+    .data?.items.filter(({ passed }) => !passed)
+    .map(({ detail, detailText }) => reviveMessage(detail, detailText));
+  if (faults === undefined) return undefined;
+  if (faults.length === 0) return ok(msg`it has passed its last health check`);
+  return failed(joinMessages(faults, '; '), msg`Repair it, and run \`drvs node check ${name}\`.`);
 }
 
 function clockOf({ passed, detail, detailText, figures }: NodeCheckItem): Verdict {
