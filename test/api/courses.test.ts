@@ -891,7 +891,7 @@ test('every route and field of a course refuses members and other departments, a
   const staff = await Promise.all(['aide', 'prof', 'peer'].map(clientOf));
   for (const { name, isRead, send } of calls) {
     const isTeaching =
-      /handOut|retry|withdraw|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse|lti\.sync|syncLti/i.test(
+      /handOut|retry|withdraw|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse|lti/i.test(
         name,
       );
     const refused = [];

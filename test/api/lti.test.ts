@@ -6,7 +6,7 @@ import { roleOf } from '../../apps/api/src/lti/platform-person.js';
 import { ApiClient } from '../support/api.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 import { runInProcess } from '../support/in-process-command.js';
-import { startLtiPlatform } from '../support/lti-platform.js';
+import { ltiBrowser, startLtiPlatform } from '../support/lti-platform.js';
 
 const PASSWORD = 'seven quiet harbours';
 const CLAIM = 'https://purl.imsglobal.org/spec/lti/claim/';
@@ -25,38 +25,7 @@ const student = (username, more = {}) => ({
   ...more,
 });
 
-/** Keeps cookies, and follows no redirect. */
-function browser() {
-  const jar = new Map<string, string>();
-  const cookie = () => [...jar].map((pair) => pair.join('=')).join('; ');
-  async function post(path, fields, headers = {}) {
-    const response = await fetch(`${site.api.url}/api/v1/lti/${path}`, {
-      method: 'POST',
-      body: new URLSearchParams(fields),
-      headers: { cookie: cookie(), ...headers },
-      redirect: 'manual',
-    });
-    for (const [, name, value] of response.headers.getSetCookie().map((line) => /^(.*?)=(.*?);/.exec(line)))
-      value ? jar.set(name, value) : jar.delete(name);
-    return response;
-  }
-  const go = async (path, fields = {}) => (await post(path, fields)).headers.get('location');
-  const formOf = async (platform, user, course, options?) =>
-    platform.authorize(
-      new URL(await go('login', platform.loginParameters(user, course))).searchParams,
-      options,
-    );
-  return {
-    post,
-    go,
-    formOf,
-    click: async (platform, user, course, options?) =>
-      go('launch', await formOf(platform, user, course, options)),
-    ticket: () => jar.get('__Host-drvs_lti'),
-    get: (path) => anybody.send('GET', path, undefined, { cookie: cookie() }),
-    name: async () => (await anybody.send('GET', '/auth/me', undefined, { cookie: cookie() })).body.name,
-  };
-}
+const browser = () => ltiBrowser(site.api.url);
 
 async function signIn(name) {
   const login = await anybody.post('/auth/login', { name, password: PASSWORD });
@@ -133,6 +102,7 @@ afterAll(async () => {
 describe.each(['moodle', 'canvas'])('a course of %s', (kind) => {
   const platform = () => ({ moodle, canvas })[kind];
   const [ana, beto, caro, dani] = ['ana', 'beto', 'caro', 'dani'].map((name) => student(`${name}${kind[0]}`));
+  ana.name = "Ana O'Neill & Vega";
   const account = ({ username }) => `${username}@${kind}`;
   const give = async (who, body) =>
     (await physics.send('PUT', `/courses/${kind}/assignments/tp1/feedback/${account(who)}`, body)).expect(
@@ -153,9 +123,7 @@ describe.each(['moodle', 'canvas'])('a course of %s', (kind) => {
     const [{ drvmId }] = await members(kind);
     expect(await person.click(platform(), ana.id, kind)).toBe(`/open?drvm=${drvmId}&application=vscode`);
     expect(await person.name()).toBe(account(ana));
-    expect((await person.get('/drvms')).expect(200).items).toMatchObject([
-      { name: `${kind}-${ana.username}` },
-    ]);
+    expect((await person.get('/drvms')).items).toMatchObject([{ name: `${kind}-${ana.username}` }]);
 
     const teacher = browser();
     expect(await teacher.click(platform(), TEACHER.id, kind)).toBe(`/courses/${id}`);
@@ -241,6 +209,7 @@ describe('a launch', () => {
     ['signature', async () => ({ key: (await generateKeyPair('RS256')).privateKey })],
     ['signature', () => ({ claims: { iss: canvas.issuer, aud: canvas.clientId } })],
     ['unregistered', () => ({ claims: { aud: 'another-tool' } })],
+    ['unregistered', () => ({ claims: { aud: [moodle.clientId, 'another-tool'], azp: moodle.clientId } })],
     ['unlinked', () => ({ claims: { [`${CLAIM}context`]: { id: 'other' } } })],
     ['unlinked', () => ({ claims: { [`${CLAIM}deployment_id`]: '2' } })],
     ['role', () => ({ claims: { [`${CLAIM}roles`]: [] } })],
@@ -366,8 +335,10 @@ test("a link needs a teacher on both sides, and stays within that teacher's quot
   ).expect(200);
   moodle.people.own = [TEACHER, student('first'), student('second')];
   const ticket = await teachersTicket(moodle, 'own');
-  (await paz('POST', '/courses/known/lti', { ticket })).expect(403);
-  (await physics.post('/courses/known/lti', { ticket })).expect(409);
+  await createCourse('assisted', { file: btoa('username,role\npaz,assistant') });
+  (await paz('POST', '/courses/assisted/lti', { ticket })).expect(403);
+  // She teaches this one, which an administrator has created and linked.
+  (await paz('POST', '/courses/known/lti', { ticket })).expect(409);
   const waiting = browser();
   moodle.people.known.push(student('paz'));
   expect(await waiting.click(moodle, 'id-paz', 'known')).toBe('/lti');

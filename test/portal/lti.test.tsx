@@ -49,7 +49,7 @@ it('a site is registered from a form that shows the URLs of DRVS', async () => {
 it('a linked course shows its unsent marks with their cause, also before it is unlinked', async () => {
   const error = { code: 'NodeUnreachable', message: 'HTTP 503' };
   const unsentMarks = ['ana', 'beto'].map((name) => ({ assignment: 'tp1', user: name, error }));
-  await show(<LtiPanel course="c" mayUnlink />, {
+  await show(<LtiPanel course="c" />, {
     api: { ltiLink: { platform: 'moodle', title: 'Redes', notEnrolled: [], unsentMarks } },
   });
   expect((await screen.findByText('ana (tp1), beto (tp1)')).nextSibling.textContent).toBe('HTTP 503');

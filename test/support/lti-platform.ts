@@ -158,6 +158,7 @@ export async function startLtiPlatform(kind: 'moodle' | 'canvas', toolUrl: strin
     const page = all.slice(from, from + PAGE_SIZE).map(({ id, role = 'Learner', username, ...profile }) => ({
       status: 'Active',
       ...profile,
+      name: isMoodle ? profile.name?.replaceAll('&', '&amp;') : profile.name,
       user_id: id,
       ...(isMoodle ? { roles: [role], ext_user_username: username } : { roles: [`${MEMBERSHIP}#${role}`] }),
     }));
@@ -168,4 +169,41 @@ export async function startLtiPlatform(kind: 'moodle' | 'canvas', toolUrl: strin
   }
 
   return platform;
+}
+
+/** A person's browser during a launch. It keeps cookies, and follows no redirect. */
+export function ltiBrowser(toolUrl: string) {
+  const jar = new Map<string, string>();
+  const cookie = () => [...jar].map((pair) => pair.join('=')).join('; ');
+  async function post(path, fields, headers = {}) {
+    const response = await fetch(`${toolUrl}/api/v1/lti/${path}`, {
+      method: 'POST',
+      body: new URLSearchParams(fields),
+      headers: { cookie: cookie(), ...headers },
+      redirect: 'manual',
+    });
+    for (const [, name, value] of response.headers.getSetCookie().map((line) => /^(.*?)=(.*?);/.exec(line)))
+      value ? jar.set(name, value) : jar.delete(name);
+    return response;
+  }
+  const get = async (path) =>
+    (await fetch(`${toolUrl}/api/v1${path}`, { headers: { cookie: cookie() } })).json();
+  const go = async (path, fields = {}) => (await post(path, fields)).headers.get('location');
+  const formOf = async (platform, user, course, options?) =>
+    platform.authorize(
+      new URL(await go('login', platform.loginParameters(user, course))).searchParams,
+      options,
+    );
+  return {
+    jar,
+    cookie,
+    post,
+    go,
+    formOf,
+    click: async (platform, user, course, options?) =>
+      go('launch', await formOf(platform, user, course, options)),
+    ticket: () => jar.get('__Host-drvs_lti'),
+    get,
+    name: async () => (await get('/auth/me')).name,
+  };
 }

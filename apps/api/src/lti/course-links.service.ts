@@ -40,7 +40,7 @@ export class CourseLinksService {
   }
 
   async link(actor: Actor, reference: string, ticket: string): Promise<LtiNextView> {
-    const course = await this.courses.find(actor, reference, 'write');
+    const course = await this.courses.find(actor, reference, 'teach');
     requireNotOver(course);
     const link = await this.database.system(async (tx) => {
       const { context, details } = await launchOf(tx, ticket, 'staff');
@@ -74,7 +74,7 @@ export class CourseLinksService {
 
   /** The people, their DRVMs and their marks stay. */
   async unlink(actor: Actor, reference: string): Promise<void> {
-    const course = await this.courses.find(actor, reference, 'write');
+    const course = await this.courses.find(actor, reference, 'teach');
     const { platform } = await this.#requireLink(course);
     await this.database.system(async (tx) => {
       await ltiRepository.removeLink(tx, course.id);

@@ -52,7 +52,6 @@ const ServiceUrl = z.string().max(2_000).refine(isSecureUrl).optional();
 const Claims = Profile.extend({
   sub: PlatformId,
   nonce: z.string().max(255),
-  azp: z.string().optional(),
   [`${CLAIM}message_type` as const]: z.literal('LtiResourceLinkRequest'),
   [`${CLAIM}version` as const]: z.literal('1.3.0'),
   [`${CLAIM}deployment_id` as const]: PlatformId,
@@ -74,9 +73,11 @@ export async function verifyLaunch(
   const unverified = valueOr(() => decodeJwt(token), null);
   if (unverified === null) throw new LaunchRefused('invalid', 'the ID token is not a JWT');
   const { iss, aud, azp } = unverified;
-  const audience = [aud].flat();
-  const clientId = azp ?? (audience.length === 1 ? audience[0] : undefined);
-  const platform = platforms.find((each) => each.issuer === iss && each.clientId === clientId);
+  // No other audience is trusted, so the token must name this tool alone.
+  const parties = new Set([aud, azp ?? []].flat());
+  const platform = platforms.find(
+    ({ issuer, clientId }) => issuer === iss && parties.size === 1 && parties.has(clientId),
+  );
   if (!platform) throw new LaunchRefused('unregistered', JSON.stringify({ iss, aud }));
   const url = endpointOf(platform, 'keys');
   const keys = keySets.getOrInsertComputed(url.href, () =>

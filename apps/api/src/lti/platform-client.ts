@@ -64,7 +64,8 @@ export class PlatformClient {
       .map(({ user_id, roles, name, email, ext_user_username }) => ({
         subject: user_id,
         role: roleOf(roles),
-        displayName: name,
+        // Moodle escapes this one character in its rosters.
+        displayName: name?.replaceAll('&amp;', '&') ?? null,
         email,
         username: ext_user_username,
       }))

@@ -13,7 +13,6 @@ import { useAllPages } from '@/parts/lists/use-all-pages';
 import { Refusal } from '@/parts/refusal';
 import { Note } from '@/parts/small';
 import { EntryCard } from '@/session/entry-card';
-import { mayManageDrvms, useViewer } from '@/session/session';
 
 /** A course that is created in another tab appears by itself. */
 const REFRESH_MS = 5_000;
@@ -21,14 +20,11 @@ const coursesOf = ({ courses }: QueryData): QueryData['courses'] => courses;
 
 export function LinkScreen({ ticket }: { ticket: string }): ReactNode {
   const t = useTranslations('lti.link');
-  const viewer = useViewer();
   const [{ data, error }] = useQuery({ query: LtiLaunchQuery, variables: { ticket } });
   const { items } = useAllPages(CoursesQuery, coursesOf, REFRESH_MS);
   const [linking, link] = useMutation(LinkLtiCourseMutation);
   const choices = (items ?? [])
-    .filter(
-      ({ state, owner }) => state === 'active' && (mayManageDrvms(viewer.role) || owner === viewer.name),
-    )
+    .filter(({ state }) => state === 'active')
     .map(({ id, name, tenant }) => ({ value: id, label: `${name} (${tenant})` }));
   const submit = async (form: HTMLFormElement): Promise<void> => {
     const path = (await link({ course: valuesOf(form).text('course'), ticket })).data?.linkLtiCourse.path;

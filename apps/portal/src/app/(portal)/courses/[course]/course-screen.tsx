@@ -123,7 +123,7 @@ export function CourseScreen({ reference }: { reference: string }) {
           onHandedOut={sent.refresh}
         />
       )}
-      {mayTeach && <LtiPanel course={course.id} mayUnlink={mayManage} />}
+      {mayTeach && <LtiPanel course={course.id} />}
       {course.dvos === 'linux' && <SoftwarePanel course={course.id} mayTeach={mayTeach && isActive} />}
       {handOuts.length > 0 && (
         <HandOutsPanel course={course.id} handOuts={handOuts} mayManage={mayTeach} onChanged={sent.refresh} />

@@ -15,7 +15,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 const REFRESH_MS = 10_000;
 
 /** The state of a course's link to Moodle or Canvas; nothing if it has none. */
-export default function LtiPanel({ course, mayUnlink }: { course: string; mayUnlink: boolean }): ReactNode {
+export default function LtiPanel({ course }: { course: string }): ReactNode {
   const t = useTranslations('lti.course');
   const format = useFormatter();
   const { data, refresh } = usePolledQuery({ query: LtiLinkQuery, variables: { course } }, REFRESH_MS);
@@ -29,7 +29,7 @@ export default function LtiPanel({ course, mayUnlink }: { course: string; mayUnl
       <SmallButton loading={syncing.fetching} onClick={() => sync({ course }).then(refresh)}>
         {t('sync')}
       </SmallButton>
-      {mayUnlink && <SmallButton onClick={() => setUnlinking(true)}>{t('unlink')}</SmallButton>}
+      <SmallButton onClick={() => setUnlinking(true)}>{t('unlink')}</SmallButton>
     </Group>
   );
   return (
