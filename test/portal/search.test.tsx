@@ -47,6 +47,7 @@ it('an administrator finds DRVMs, courses, people, jobs and the manual, and open
     },
   });
   expect(labels()).toEqual(['redes-ana', 'redes', 'Inés Paredes', '7 redes.sh', 'Ports']);
+  expect(api.callsOf('jobQueues').at(-1)).toMatchObject({ search: 'redes' });
   expect(api.callsOf('jobHistory')).toMatchObject([{ filter: { name: 'redes' } }]);
   await user.click(document.querySelectorAll('[data-action]')[2]);
   expect(location.pathname + location.search).toBe('/departments?q=ines');

@@ -151,6 +151,11 @@ export const JobFilter = z.object({
   user: z.string().max(255).optional(),
   state: JobRow.shape.state.optional().describe('Only the jobs in this state'),
   array: z.coerce.number().int().min(1).optional().describe('Only the elements of the array with this id'),
+  search: z
+    .string()
+    .max(255)
+    .optional()
+    .describe('Only the job or array with this id, and the jobs whose name or user contains this text'),
 });
 export type JobFilter = z.infer<typeof JobFilter>;
 

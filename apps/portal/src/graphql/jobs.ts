@@ -222,8 +222,8 @@ export const ControlJobMutation = graphql(`
 `);
 
 export const JobQueuesQuery = graphql(`
-  query JobQueues($after: String) {
-    jobQueues(first: 25, after: $after) {
+  query JobQueues($after: String, $search: String) {
+    jobQueues(first: 25, after: $after, search: $search) {
       nodes {
         drvm
         drvmId

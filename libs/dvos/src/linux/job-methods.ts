@@ -58,7 +58,7 @@ export function jobMethods(
     'job.submit': async (params, { signal }) => jobRow(deps, { job: await submitJob(deps, params, signal) }),
     'job.submitLike': async (params, { signal }) =>
       jobRow(deps, { job: await submitLike(deps, one(params.like, params).job, params, signal) }),
-    'job.list': ({ phase, user, state, array, before, limit, ...request }) =>
+    'job.list': ({ phase, user, state, array, search, before, limit, ...request }) =>
       (phase === 'active' ? table.active() : table.all())
         .filter(visibleTo(request))
         .filter(
@@ -67,6 +67,7 @@ export function jobMethods(
         .filter((job) => user === undefined || table.submissionOf(job).user === user)
         .filter((job) => state === undefined || shownStateOf(job) === state)
         .filter((job) => array === undefined || job.submission === array)
+        .filter((job) => search === undefined || isFoundBy(search, job, table.submissionOf(job).user))
         .sort((a, b) => b.id - a.id)
         .slice(0, limit)
         .map((job) => jobRow(deps, { job })),
@@ -174,4 +175,9 @@ function requeueableOn({ jobs: { table } }: JobMethodDeps, node: string): Job[] 
   const isHere = (job: Job): boolean =>
     job.state === 'RUNNING' && !job.run!.stop && job.run!.parts.some((part) => part.node === node);
   return table.active().filter((job) => isHere(job) && table.submissionOf(job).mayRequeue);
+}
+
+function isFoundBy(search: string, { id, submission, name }: Job, user: string): boolean {
+  if ([id, submission].includes(Number(search.replace(/_\d*$/, '')))) return true;
+  return [name, user].some((text) => text.toLowerCase().includes(search.toLowerCase()));
 }

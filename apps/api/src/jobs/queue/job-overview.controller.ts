@@ -2,10 +2,9 @@ import { JobQueueView, type Page } from '@drvs/contracts';
 import { Get } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
-import { JobOverviewService } from './job-overview.service.js';
+import { JobOverviewService, JobQueuesQuery } from './job-overview.service.js';
 
 @RestController('api/v1/job-queues', 'processes')
 export class JobOverviewController {
@@ -14,10 +13,13 @@ export class JobOverviewController {
   @Get()
   @Endpoint({
     summary: 'List the DRVMs whose jobs run or wait, with those jobs',
-    description: 'A page has at most 25 DRVMs.',
+    description: 'A page has at most 25 DRVMs, each with its newest 20 jobs that match.',
     response: pageResponse(JobQueueView),
   })
-  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) query: PageQuery): Promise<Page<JobQueueView>> {
+  list(
+    @CurrentActor() actor: Actor,
+    @ParsedQuery(JobQueuesQuery) query: JobQueuesQuery,
+  ): Promise<Page<JobQueueView>> {
     return this.overview.list(actor, query);
   }
 }

@@ -1,4 +1,4 @@
-import { DrvsError, includesAccess, type JobQueueView, type Page } from '@drvs/contracts';
+import { DrvsError, includesAccess, JobFilter, type JobQueueView, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
@@ -7,12 +7,15 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { accessTo, includeAdmitted } from '../../platform/grants/drvm-access.js';
 import { errorSummary } from '../../platform/http/error-summary.js';
-import { keyset, type PageQuery } from '../../platform/http/paging.js';
+import { keyset, PageQuery } from '../../platform/http/paging.js';
 
 /** Each DRVM of a page is asked for its jobs. */
 const MAX_DRVMS_PER_PAGE = 25;
 const JOBS_PER_DRVM = 20;
 const LIST_TIMEOUT_MS = 5_000;
+
+export const JobQueuesQuery = PageQuery.extend(JobFilter.pick({ search: true }).shape);
+export type JobQueuesQuery = z.infer<typeof JobQueuesQuery>;
 
 /** The jobs of all DRVMs. The heartbeats say which DRVMs have any, so the others are not asked. */
 @Injectable()
@@ -22,7 +25,7 @@ export class JobOverviewService {
     private readonly primary: PrimaryService,
   ) {}
 
-  async list(actor: Actor, query: PageQuery): Promise<Page<JobQueueView>> {
+  async list(actor: Actor, { search, ...query }: JobQueuesQuery): Promise<Page<JobQueueView>> {
     requirePermission(actor, 'process:read');
     const page = keyset(
       { ...query, limit: Math.min(query.limit, MAX_DRVMS_PER_PAGE) },
@@ -56,13 +59,17 @@ export class JobOverviewService {
       drvmId: id,
       tenant: tenant.name,
       active: Math.max(0, ...slices.map(({ activeJobs }) => activeJobs)),
-      ...(await this.#jobsOf(actor, id)),
+      ...(await this.#jobsOf(actor, id, search)),
     }));
     return { items: await Promise.all(views), nextCursor };
   }
 
-  async #jobsOf(actor: Actor, drvmId: string): Promise<Pick<JobQueueView, 'jobs' | 'error'>> {
-    const params = { phase: 'active' as const, before: null, limit: JOBS_PER_DRVM };
+  async #jobsOf(
+    actor: Actor,
+    drvmId: string,
+    search?: string,
+  ): Promise<Pick<JobQueueView, 'jobs' | 'error'>> {
+    const params = { phase: 'active' as const, search, before: null, limit: JOBS_PER_DRVM };
     try {
       const drvm = await this.primary.find(actor, drvmId, 'view');
       const { result } = await this.primary.call(drvm, 'job.list', params, {

@@ -53,8 +53,12 @@ export class JobQueueResolver {
   ) {}
 
   @Query(() => JobQueueConnection, { description: 'The DRVMs whose jobs run or wait, at most 25 to a page' })
-  async jobQueues(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<JobQueueView>> {
-    const page = await this.overview.list(actor, pageQuery(args));
+  async jobQueues(
+    @Reader() actor: Actor,
+    @Args() args: ConnectionArgs,
+    @OptionalArg('search', String, JobFilter.shape.search.description) search?: string,
+  ): Promise<Connection<JobQueueView>> {
+    const page = await this.overview.list(actor, { ...pageQuery(args), ...JobFilter.parse({ search }) });
     const { pageInfo, ...rest } = connection(page, 'drvmId');
     // The last DRVMs of a page may be hidden from the caller.
     return { ...rest, pageInfo: { ...pageInfo, endCursor: page.nextCursor ?? pageInfo.endCursor } };

@@ -11,17 +11,19 @@ interface Connection<Item> {
  * All items of a paginated query. The first page is shown at once, and the others follow.
  * @param listOf must be the same function in every render
  * @param everyMs the pause between refreshes, for each page
+ * @param search for a query with that variable
  */
 export function useAllPages<Data, Item extends { id: string }>(
-  query: TypedDocumentNode<Data, { after?: string | null }>,
+  query: TypedDocumentNode<Data, { after?: string | null; search?: string | null }>,
   listOf: (data: Data) => Connection<Item>,
   everyMs?: number,
+  search?: string,
 ) {
   const client = useClient();
   const [rest, setRest] = useState<{ pages: Item[][]; error?: CombinedError }>({ pages: [] });
   const [isReading, setReading] = useState(false);
   const pauseMs = everyMs === undefined || isReading ? undefined : everyMs * (1 + rest.pages.length);
-  const { data, error, refresh } = usePolledQuery({ query, variables: {} }, pauseMs);
+  const { data, error, refresh } = usePolledQuery({ query, variables: { search } }, pauseMs);
   const hasMore = data !== undefined && listOf(data).pageInfo.hasNextPage;
 
   useEffect(() => {
@@ -34,7 +36,7 @@ export function useAllPages<Data, Item extends { id: string }>(
       for (let { pageInfo } = listOf(data); pageInfo.hasNextPage;) {
         const result = await client.query(
           query,
-          { after: pageInfo.endCursor },
+          { after: pageInfo.endCursor, search },
           { requestPolicy: 'network-only' },
         );
         if (!isCurrent) return;
@@ -49,7 +51,7 @@ export function useAllPages<Data, Item extends { id: string }>(
     return () => {
       isCurrent = false;
     };
-  }, [client, query, listOf, data, hasMore]);
+  }, [client, query, listOf, data, hasMore, search]);
 
   const items = useMemo(() => {
     if (data === undefined) return undefined;

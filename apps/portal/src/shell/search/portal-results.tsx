@@ -152,7 +152,8 @@ function personAt(
 function ActiveJobs({ words }: Props): ReactNode {
   const t = useTranslations('shell');
   const stateName = useStateName('jobs.states');
-  const { items, error } = useAllPages(JobQueuesQuery, queuesOf);
+  const [search] = useDebouncedValue(words, TYPING_PAUSE_MS);
+  const { items, error } = useAllPages(JobQueuesQuery, queuesOf, undefined, search);
   const results = items?.flatMap(({ drvm, drvmId, jobs }) =>
     jobs.map(({ id, name, user, state }) => ({
       href: jobHref({ name: drvm, id: drvmId }, id),
