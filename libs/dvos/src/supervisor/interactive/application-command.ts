@@ -6,6 +6,7 @@ import { forAccount, inHomeOf } from '../people/account-environment.js';
 import type { Parts } from '../primary/parts.js';
 import { jupyterPath } from '../primary/software-environment.js';
 import type { TaskRequest } from '../primary/task.js';
+import { networkNotice } from './network-notice.js';
 
 function personalEnvironment(name: ApplicationName, user: string): Record<string, string> {
   // A token without an owner acts under its own name, which can be any text.
@@ -34,6 +35,7 @@ export function builtInCommand(
     argv: words.map((word) => inHomeOf(account, word)),
     env: {
       ...forAccount(personalEnvironment(name, user), account),
+      ...networkNotice(spec(), `Network, when ${APPLICATIONS[name].title} started`),
       JUPYTER_PATH: [jupyterPath(spec().linux?.environment), defaults.JUPYTER_PATH].filter(Boolean).join(':'),
       PATH: `${defaults.PATH}:${APPLICATIONS[name].programFolder ?? `${APPLICATIONS_FOLDER}/${name}/bin`}`,
     },

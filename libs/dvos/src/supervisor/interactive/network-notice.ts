@@ -4,8 +4,8 @@ import { type ContainerSpec, INTERNET } from '@drvs/contracts';
 const MAX_RANGES_SHOWN = 8;
 
 /** The variable that the login's profile prints. It is set for each session, because grants change while a login task runs. */
-export const networkNotice = (spec: Grants): Record<string, string> => ({
-  DRVS_NETWORK_NOTICE: `Network: ${reachOf(spec)}`,
+export const networkNotice = (spec: Grants, label = 'Network'): Record<string, string> => ({
+  DRVS_NETWORK_NOTICE: `${label}: ${reachOf(spec)}`,
 });
 
 type Grants = Pick<ContainerSpec, 'drvmName' | 'network' | 'site'>;
