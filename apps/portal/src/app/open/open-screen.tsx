@@ -1,7 +1,7 @@
 'use client';
 
 import { useTranslations } from 'next-intl';
-import { useClient } from 'urql';
+import { CombinedError, useClient } from 'urql';
 import type { ApplicationJobInput } from '@/gen/graphql';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { EntryCard } from '@/session/entry-card';
@@ -33,6 +33,9 @@ export function OpenScreen({ drvm, application, job }: { drvm: string; applicati
     ? titleOf(application)
     : offered?.applications.find(({ name }) => name === application)?.title;
   const step = async () => {
+    const graphQLErrors = await globalThis.drvsHeadStart;
+    globalThis.drvsHeadStart = undefined;
+    if (graphQLErrors) return { error: new CombinedError({ graphQLErrors }) };
     const { data, error } = await client.mutation(OpenApplicationMutation, {
       drvm,
       application,

@@ -1,6 +1,7 @@
 import { ReactNode } from 'react';
 import { pageTitle } from '@/i18n/page-title';
 import { SessionGate } from '@/session/session';
+import { HeadStart } from './head-start';
 import { OpenScreen } from './open-screen';
 
 export const generateMetadata = pageTitle('applications.title');
@@ -12,8 +13,11 @@ export default async function OpenPage({
 }): Promise<ReactNode> {
   const { drvm = '', application = '', job } = await searchParams;
   return (
-    <SessionGate>
-      <OpenScreen drvm={drvm} application={application} job={job} />
-    </SessionGate>
+    <>
+      {job === undefined && <HeadStart drvm={drvm} application={application} />}
+      <SessionGate>
+        <OpenScreen drvm={drvm} application={application} job={job} />
+      </SessionGate>
+    </>
   );
 }
