@@ -195,6 +195,57 @@ describeAsRoot('A linux DRVM in the portal', () => {
       SLOW_MS,
     );
 
+    it(
+      'has tables of jobs that fit at 1280 px in Spanish',
+      async () => {
+        const storageState = await page.context().storageState();
+        const viewport = { width: 1280, height: 800 };
+        await using context = await browser.newContext({ locale: 'es-AR', viewport, storageState });
+        const narrow = await context.newPage();
+        const script = '#!/bin/sh\n#SBATCH --mem=30 -J barrido-de-parametros-largo\nexit 3\n';
+        await stack.rest('POST', 'drvms/lab/jobs', { script });
+        await eventually('the job is in the history', async () =>
+          (await stack.list('job-history')).some(({ exitCode }) => exitCode === 3),
+        );
+        for (const path of ['drvms/lab/jobs', 'jobs/history']) {
+          await visit(narrow, `${stack.url}/${path}`);
+          const box = narrow.locator('.scrolled', { hasText: 'barrido' });
+          expect(await box.evaluate((each) => each.scrollWidth - each.clientWidth)).toBe(0);
+        }
+      },
+      SLOW_MS,
+    );
+
+    it(
+      "opens an application before the portal's scripts have loaded, and says why another fails",
+      async () => {
+        const value = [
+          {
+            name: 'listing',
+            title: 'Listing',
+            port: 8000,
+            command: 'python3 -m http.server --bind 127.0.0.1',
+          },
+          { name: 'broken', title: 'Broken', port: 8001, command: 'exit 3' },
+        ];
+        await stack.json('setting', 'set', 'site.applications', JSON.stringify(value));
+        await using tab = await page.context().newPage();
+        await tab.goto(`${stack.url}/open?drvm=lab&application=broken`);
+        await tab.getByText('Broken ended before it accepted a connection: exit code 3').waitFor();
+        await tab.goto(`${stack.url}/open?drvm=lab&application=listing`, { waitUntil: 'commit' });
+        await tab.getByText('Directory listing').waitFor();
+        await tab.route('**/_next/**/*.js', (route) => route.abort());
+        await tab.goto(`${stack.url}/open?drvm=lab&application=listing`, { waitUntil: 'commit' });
+        await tab.getByText('Directory listing').waitFor();
+        const { pid } = (await stack.list('drvms/lab/processes')).find(({ command }) =>
+          /^Listing/.test(command),
+        );
+        await stack.json('kill', 'lab', String(pid));
+        await stack.rest('DELETE', 'settings/site.applications');
+      },
+      SLOW_MS,
+    );
+
     labTest(
       'starts an application of the site as a job, with the defaults of its form',
       async () => {

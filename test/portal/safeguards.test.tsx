@@ -9,6 +9,7 @@ import { RoleDialog } from '../../apps/portal/src/app/(portal)/departments/role-
 import { DrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/[name]/drvm-screen.js';
 import NameDialog from '../../apps/portal/src/app/(portal)/drvms/[name]/files/name-dialog.js';
 import GuestsPanel from '../../apps/portal/src/app/(portal)/drvms/[name]/guests-panel.js';
+import SharingDialog from '../../apps/portal/src/app/(portal)/drvms/[name]/sharing-dialog.js';
 import { NewDrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/new/new-drvm-screen.js';
 import { FormDialog } from '../../apps/portal/src/parts/form-dialog.js';
 import Link from '../../apps/portal/src/parts/link.js';
@@ -179,6 +180,40 @@ describe('the portal asks before', () => {
     expect(api.callsOf('retryOperation')).toEqual([]);
     await pressInDialog('Retry');
     await waitFor(() => expect(api.callsOf('retryOperation')).toEqual([{ id: 'old' }]));
+  });
+
+  it('it cancels an operation', async () => {
+    const operation = { id: 'copy', kind: 'plan.apply', state: 'running', subject: 'node/n1' };
+    const api = await show(<OperationActions operation={operation} />, { api: { cancelOperation: PENDING } });
+    await press('Cancel');
+    await screen.findByText(/^The operation stops/);
+    expect(api.callsOf('cancelOperation')).toEqual([]);
+    await pressInDialog('Cancel the operation');
+    await waitFor(() => expect(api.callsOf('cancelOperation')).toEqual([{ id: 'copy' }]));
+  });
+
+  it.each([
+    ['unshareDrvm', () => press('Remove beto'), 'Remove'],
+    [
+      'shareDrvm',
+      async () => user.selectOptions(await screen.findByLabelText('Access of beto'), 'view'),
+      'Allow only viewing',
+    ],
+  ])("%s ends a colleague's logins", async (mutation, begin, confirm) => {
+    const sharing = {
+      owner: 'ana',
+      isPrivate: true,
+      access: 'owner',
+      shares: [{ grantee: 'beto', access: 'use' }],
+    };
+    const api = await show(<SharingDialog drvm={{ id: 'lab', name: 'lab', tenant: 'quimica' }} {...ends} />, {
+      api: { sharing, groups: PENDING, [mutation]: PENDING },
+    });
+    await begin();
+    await screen.findByText(/their logins, notebooks and services here end/);
+    expect(api.callsOf(mutation)).toEqual([]);
+    await press(confirm);
+    await waitFor(() => expect(api.callsOf(mutation)).toMatchObject([{ grantee: 'beto' }]));
   });
 
   it('a rename replaces a file', async () => {

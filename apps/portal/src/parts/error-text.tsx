@@ -1,7 +1,8 @@
 import { useErrorText } from '@/i18n/use-error-text';
-import { type ErrorMessage, textsOf } from './errors';
+import { type ErrorMessage, inSentences, textsOf } from './errors';
 
 /** The message and hint of an error that was stored with an operation. */
 export function ErrorText({ error }: { error: ErrorMessage }) {
-  return textsOf(error).map(useErrorText()).join(' ');
+  const texts = textsOf(error).map(useErrorText());
+  return texts.length > 1 ? inSentences(texts) : texts[0];
 }

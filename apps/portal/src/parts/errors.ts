@@ -15,6 +15,9 @@ export function textsOf(error: ErrorMessage): Localizable[] {
   return hint ? [message, hint] : [message];
 }
 
+export const inSentences = (texts: readonly string[]): string =>
+  texts.map((text) => (/[.!?`]$/.test(text) ? text : `${text}.`)).join(' ');
+
 /** An error from the API: a stable code, what happened, what to do. */
 export interface ApiError extends ErrorMessage {
   code: string;

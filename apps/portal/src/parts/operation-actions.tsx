@@ -2,12 +2,11 @@
 import { Button, Group } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
-import { type CombinedError, useMutation } from 'urql';
-import { CancelOperationMutation, ContinueOperationMutation } from '@/graphql/operations';
+import { useMutation } from 'urql';
+import { ContinueOperationMutation } from '@/graphql/operations';
 import { mayChangeOperations, useViewer } from '@/session/session';
-import { RetryDialog } from './lazy-retry-dialog';
 import { notifyOutcome } from './notify';
-import type { RetriedOperation } from './retry-dialog';
+import { OperationDialog, type OperationRequest } from './operation-dialog';
 
 /**
  * What may be done about an operation as it is: one that goes on is cancelled, one that failed taken up again, and one
@@ -15,56 +14,44 @@ import type { RetriedOperation } from './retry-dialog';
  */
 export function OperationActions({
   operation,
-  onRetry,
+  onRequest,
   onDone,
 }: {
-  operation: RetriedOperation & { state: string; awaits?: readonly string[] | null };
-  /** For a parent that shows the `RetryDialog` itself, because a click in a dialog would close it. */
-  onRetry?: () => void;
+  operation: OperationRequest['operation'] & { state: string; awaits?: readonly string[] | null };
+  /** For a parent that shows the `OperationDialog` itself, because a click in a dialog would close it. */
+  onRequest?: (request: OperationRequest) => void;
   onDone?: () => void;
 }) {
   const { id, kind, state, awaits } = operation;
   const t = useTranslations('operations');
   const viewer = useViewer();
-  const [cancelling, cancel] = useMutation(CancelOperationMutation);
-  const [isRetrying, setRetrying] = useState(false);
+  const [request, setRequest] = useState<OperationRequest>();
   const [continuing, proceed] = useMutation(ContinueOperationMutation);
-  if (!mayChangeOperations(viewer.role, kind)) return null;
-  const settle = (asked: Promise<{ error?: CombinedError }>, failure: string) =>
-    notifyOutcome(asked, failure).then(onDone);
-  if (state === 'running' || state === 'queued') {
-    return (
-      <Group gap="xs">
-        {(awaits ?? []).map((node) => (
+  const action = state === 'failed' ? 'retry' : state === 'running' || state === 'queued' ? 'cancel' : null;
+  if (action === null || !mayChangeOperations(viewer.role, kind)) return null;
+  return (
+    <Group gap="xs">
+      {action === 'cancel' &&
+        awaits?.map((node) => (
           <Button
             key={node}
             size="compact-xs"
             variant="light"
-            onClick={() => settle(proceed({ id, nodes: [node] }), t('continueFailed'))}
+            onClick={() => notifyOutcome(proceed({ id, nodes: [node] }), t('continueFailed')).then(onDone)}
             loading={continuing.fetching}
           >
             {t('continue', { node })}
           </Button>
         ))}
-        <Button
-          size="compact-xs"
-          variant="light"
-          color="red"
-          onClick={() => settle(cancel({ id }), t('cancelFailed'))}
-          loading={cancelling.fetching}
-        >
-          {t('cancel')}
-        </Button>
-      </Group>
-    );
-  }
-  if (state !== 'failed') return null;
-  return (
-    <>
-      <Button size="compact-xs" variant="light" onClick={onRetry ?? (() => setRetrying(true))}>
-        {t('retry')}
+      <Button
+        size="compact-xs"
+        variant="light"
+        color={action === 'cancel' ? 'red' : undefined}
+        onClick={() => (onRequest ?? setRequest)({ operation, action })}
+      >
+        {t(action)}
       </Button>
-      {isRetrying && <RetryDialog operation={operation} onClose={() => setRetrying(false)} onDone={onDone} />}
-    </>
+      {request && <OperationDialog {...request} onClose={() => setRequest(undefined)} onDone={onDone} />}
+    </Group>
   );
 }

@@ -12,18 +12,18 @@ import { Strong } from './small';
 import { useMoment } from './use-moment';
 import { usePolledQuery } from './use-polled-query';
 
-export type RetriedOperation = Pick<OperationFieldsFragment, 'id' | 'kind' | 'subject' | 'createdAt'>;
+export interface OperationDialogProps {
+  operation: Pick<OperationFieldsFragment, 'id' | 'kind' | 'subject' | 'createdAt'>;
+  onClose: () => void;
+  onDone?: () => void;
+}
 
 /** A failed operation may be days old: this shows what it is, and of a drain what it would do now. */
 export function RetryDialog({
   operation: { id, kind, subject, createdAt },
   onClose,
   onDone,
-}: {
-  operation: RetriedOperation;
-  onClose: () => void;
-  onDone?: () => void;
-}): ReactNode {
+}: OperationDialogProps): ReactNode {
   const t = useTranslations('operations');
   const tKinds = useTranslations('operation.kinds');
   const moment = useMoment();

@@ -5,7 +5,7 @@ import type { CombinedError } from 'urql';
 import { useErrorText } from '@/i18n/use-error-text';
 import { ViewerContext } from '@/session/viewer-context';
 import { type Metric, useAmounts } from './amounts';
-import { type ApiError, textsOf, toApiError } from './errors';
+import { type ApiError, inSentences, textsOf, toApiError } from './errors';
 
 /** By class of resources, as a refusal reports it: thousandths of a vCPU, MiB, GiB. */
 interface Short {
@@ -45,8 +45,6 @@ const withoutCommands = (hint: string): string =>
     .split(/(?<=\.) /)
     .filter((part) => !COMMAND.test(part))
     .join(' ');
-
-const sentence = (text: string): string => (/[.!?`]$/.test(text) ? text : `${text}.`);
 
 /** An error in the reader's language. In English its message is the title; elsewhere, the meaning of its code. */
 export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords {
@@ -110,7 +108,7 @@ export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords
     const texts = remedy ? [sent[0]!, general(remedy)] : sent;
     // The hint of a failed validation is for programmers, and its message repeats the name of the field.
     const fault = details.faults?.[0]?.text;
-    const inOneLine = (all: string[]): string => (fault ? translate(fault) : all.map(sentence).join(' '));
+    const inOneLine = (all: string[]): string => (fault ? translate(fault) : inSentences(all));
     if (!t.has(`errors.${code}`))
       return { code, title: sent[0]!, more: texts.slice(1), atField: inOneLine(texts) };
     const own = t.has(`hints.${code}`)

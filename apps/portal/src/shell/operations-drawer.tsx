@@ -5,8 +5,7 @@ import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { GoingOperationsQuery } from '@/graphql/operations';
-import { RetryDialog } from '@/parts/lazy-retry-dialog';
-import type { RetriedOperation } from '@/parts/retry-dialog';
+import { OperationDialog, type OperationRequest } from '@/parts/operation-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { usePopover } from '@/parts/use-popover';
 import classes from './operations-drawer.module.css';
@@ -23,7 +22,7 @@ export function OperationsDrawer() {
     { query: GoingOperationsQuery, variables: { first: LOOKED_AT } },
     REFRESH_MS,
   );
-  const [retried, setRetried] = useState<RetriedOperation>();
+  const [request, setRequest] = useState<OperationRequest>();
   const count = (data?.operations.nodes ?? []).filter(
     ({ state }) => state === 'running' || state === 'queued',
   ).length;
@@ -44,14 +43,14 @@ export function OperationsDrawer() {
         {isOpen && (
           <OperationsPanel
             onLeave={hide}
-            onRetry={(operation) => {
+            onRequest={(asked) => {
               hide();
-              setRetried(operation);
+              setRequest(asked);
             }}
           />
         )}
       </div>
-      {retried && <RetryDialog operation={retried} onClose={() => setRetried(undefined)} />}
+      {request && <OperationDialog {...request} onClose={() => setRequest(undefined)} />}
     </>
   );
 }

@@ -6,7 +6,7 @@ import { Awaited } from '@/parts/awaited';
 import { ErrorText } from '@/parts/error-text';
 import Link from '@/parts/link';
 import { OperationActions } from '@/parts/operation-actions';
-import type { RetriedOperation } from '@/parts/retry-dialog';
+import type { OperationRequest } from '@/parts/operation-dialog';
 import { Detail, Strong } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
@@ -19,10 +19,10 @@ const REFRESH_MS = 2_000;
 /** The last operations, in short. @param onLeave when one goes to a screen from here */
 export default function OperationsPanel({
   onLeave,
-  onRetry,
+  onRequest,
 }: {
   onLeave: () => void;
-  onRetry: (operation: RetriedOperation) => void;
+  onRequest: (request: OperationRequest) => void;
 }) {
   const t = useTranslations('operations');
   const tOperation = useTranslations('operation');
@@ -63,7 +63,7 @@ export default function OperationsPanel({
                 <ErrorText error={operation.error} />
               </Detail>
             )}
-            <OperationActions operation={operation} onDone={refresh} onRetry={() => onRetry(operation)} />
+            <OperationActions operation={operation} onDone={refresh} onRequest={onRequest} />
           </li>
         ))}
       </ul>

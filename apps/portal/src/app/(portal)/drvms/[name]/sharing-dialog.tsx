@@ -7,6 +7,7 @@ import { type CombinedError, useMutation } from 'urql';
 import { GroupsQuery } from '@/graphql/groups';
 import { SetOwnerMutation, ShareMutation, SharingQuery, UnshareMutation } from '@/graphql/sharing';
 import { Awaited } from '@/parts/awaited';
+import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
@@ -16,7 +17,7 @@ import { AdmittedDepartments, isDepartment } from './admitted-departments';
 
 const ACCESS = ['view', 'use', 'manage'] as const;
 
-/** The owner of a DRVM and its shares. Each change takes effect at once. */
+/** The owner of a DRVM and its shares. A change takes effect at once, unless it could end somebody's work. */
 export default function SharingDialog({
   drvm: { id: drvm, name, tenant, accounts },
   onClose,
@@ -37,6 +38,8 @@ export default function SharingDialog({
   const [grantee, setGrantee] = useInputState('');
   const [access, setAccess] = useInputState('view');
   const [refusal, setRefusal] = useState<CombinedError>();
+  /** A share that is to be removed, or lowered to `view`. */
+  const [losing, setLosing] = useState<{ grantee: string; keepsView: boolean }>();
   const [, share] = useMutation(ShareMutation);
   const [, unshare] = useMutation(UnshareMutation);
   const [, setOwner] = useMutation(SetOwnerMutation);
@@ -49,6 +52,10 @@ export default function SharingDialog({
   const add = async () => {
     if (await apply(share({ drvm, grantee: grantee.trim(), access }))) setGrantee('');
   };
+  const change = (grantee: string, access: string): void =>
+    access === 'view'
+      ? setLosing({ grantee, keepsView: true })
+      : void apply(share({ drvm, grantee, access }));
   const sharing = data?.sharing;
   const shares = sharing?.shares.filter((share) => !isDepartment(share)) ?? [];
   const levels = ACCESS.filter((value) => sharing?.isPrivate || value !== 'manage').map((value) => ({
@@ -56,7 +63,13 @@ export default function SharingDialog({
     label: t(`access.${value}`),
   }));
   return (
-    <Dialog title={t('title', { name })} size="lg" onClose={onClose}>
+    <Dialog
+      title={t('title', { name })}
+      size="lg"
+      closeOnEscape={!losing}
+      trapFocus={!losing}
+      onClose={onClose}
+    >
       {!sharing ? (
         <Awaited error={error} onRetry={refresh} height={160} />
       ) : (
@@ -87,12 +100,16 @@ export default function SharingDialog({
                     aria-label={t('accessOf', { grantee })}
                     data={levels}
                     value={access}
-                    onChange={(event) => apply(share({ drvm, grantee, access: event.currentTarget.value }))}
+                    onChange={(event) => change(grantee, event.currentTarget.value)}
                   />
                   <Button
                     variant="default"
                     aria-label={t('withdrawOf', { grantee })}
-                    onClick={() => apply(unshare({ drvm, grantee }))}
+                    onClick={() =>
+                      access === 'view'
+                        ? apply(unshare({ drvm, grantee }))
+                        : setLosing({ grantee, keepsView: false })
+                    }
                   >
                     {t('withdraw')}
                   </Button>
@@ -127,6 +144,20 @@ export default function SharingDialog({
             <AdmittedDepartments drvm={drvm} shares={sharing.shares} onChanged={refresh} />
           )}
         </Stack>
+      )}
+      {losing && (
+        <ConfirmDialog
+          title={t('accessOf', { grantee: losing.grantee })}
+          what={t('losesWhat')}
+          does={t(losing.keepsView ? 'lower' : 'withdraw')}
+          act={() =>
+            losing.keepsView
+              ? share({ drvm, grantee: losing.grantee, access: 'view' })
+              : unshare({ drvm, grantee: losing.grantee })
+          }
+          onClose={() => setLosing(undefined)}
+          onDone={refresh}
+        />
       )}
     </Dialog>
   );

@@ -17,6 +17,7 @@ import { useAddress } from '@/parts/use-address';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { JobState } from '../../drvms/[name]/jobs/job-tables';
+import classes from '../../drvms/[name]/jobs/job-tables.module.css';
 
 const PAGE = 50;
 const TEXTS = ['drvm', 'user', 'project', 'partition', 'name'] as const;
@@ -103,7 +104,7 @@ function Results({ filter }: { filter: Filter }): ReactNode {
       {nodes.length === 0 ? (
         <Empty title={t('none')} hint={t('noneHint')} />
       ) : (
-        <ListTable label={t('title')} heads={heads.map((name) => t(name))} hasHover>
+        <ListTable label={t('title')} className={classes.jobs} heads={heads.map((name) => t(name))} hasHover>
           {nodes.map((job) => (
             <JobRow key={job.key} job={job} />
           ))}
@@ -120,8 +121,9 @@ function JobRow({ job }: { job: History['jobHistory']['nodes'][number] }): React
   const moment = useMoment();
   const name = {
     size: 'sm',
-    maw: 'min(260px, 35vw)',
-    truncate: true,
+    miw: 96,
+    lineClamp: 2,
+    style: { overflowWrap: 'anywhere' } as const,
     title: job.name,
     children: job.name || job.id,
   };
@@ -134,9 +136,7 @@ function JobRow({ job }: { job: History['jobHistory']['nodes'][number] }): React
         </Text>
         <Detail>{job.drvm}</Detail>
       </td>
-      <td>
-        {job.hasPage ? <Anchor component={Link} href={href} display="block" {...name} /> : <Text {...name} />}
-      </td>
+      <td>{job.hasPage ? <Anchor component={Link} href={href} {...name} /> : <Text {...name} />}</td>
       <td>
         <JobState state={job.state} />
         {!!job.exitCode && <Detail>{t('exitCode', { code: job.exitCode })}</Detail>}
@@ -147,7 +147,7 @@ function JobRow({ job }: { job: History['jobHistory']['nodes'][number] }): React
       </td>
       <td>{job.project}</td>
       <td>{job.partition}</td>
-      <td className="numeric">{moment(job.endedAt)}</td>
+      <td>{moment(job.endedAt)}</td>
       <td className="numeric">{job.startedAt && duration(job.elapsedSeconds * 1_000)}</td>
       <td className="numeric">
         {t('processors', { cpus: job.cpus, gpus: job.gpus })}

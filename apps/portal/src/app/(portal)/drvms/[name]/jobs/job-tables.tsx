@@ -61,6 +61,11 @@ export function JobTable({
   const t = useTranslations('jobs');
   const { amounts, duration } = useAmounts();
   const moment = useMoment();
+  // A job that ends before its first sample has no known peak, also if it ran out of memory.
+  const memoryOf = ({ startedAt, peakMemoryMiB, memoryMiB }: Job): string =>
+    peakMemoryMiB > 0
+      ? amounts('memoryMiB', [peakMemoryMiB, memoryMiB])
+      : `${startedAt ? '– / ' : ''}${amounts('memoryMiB', [memoryMiB])}`;
   const hasPartitions = jobs.some(({ partition }) => partition && partition !== 'main');
   return (
     <ListTable
@@ -81,8 +86,7 @@ export function JobTable({
     >
       {jobs.map((job) => {
         const { number, state, reason, startedAt, expectedStartAt, elapsedSeconds, timeLimitSeconds } = job;
-        const against = (used: number, requested: number): number[] =>
-          startedAt ? [used, requested] : [requested];
+        const cpus = startedAt ? [job.usedCpuSeconds / Math.max(1, elapsedSeconds), job.cpus] : [job.cpus];
         const times = [startedAt ? elapsedSeconds : null, timeLimitSeconds].flatMap((seconds) =>
           seconds == null ? [] : duration(seconds * 1_000),
         );
@@ -119,8 +123,8 @@ export function JobTable({
                 : startedAt && moment(startedAt)}
             </td>
             <td>{times.join(' / ')}</td>
-            <td>{amounts('cpu', against(job.usedCpuSeconds / Math.max(1, elapsedSeconds), job.cpus))}</td>
-            <td>{job.memoryMiB > 0 && amounts('memoryMiB', against(job.peakMemoryMiB, job.memoryMiB))}</td>
+            <td>{amounts('cpu', cpus)}</td>
+            <td>{job.memoryMiB > 0 && memoryOf(job)}</td>
           </tr>
         );
       })}
