@@ -1,18 +1,17 @@
 // The busy site as a university's queue. The cases run in this order, while the same jobs and sessions last.
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, jest, test } from '@jest/globals';
+import { program } from '../../libs/dvos/src/host/programs.js';
 import { startLinuxStack } from '../support/linux-stack.js';
 import { writeMockGpus } from '../support/mock-gpu.js';
+import { Host } from '../support/moosefs.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { eventually } from '../support/stack.js';
-import {
-  pinnedPython,
-  standInHealth,
-  standInReboot,
-  writeFirstBootIds,
-} from '../support/stand-in-reboot.mjs';
-import { expectUnnoticedMaintenance } from './busy-site/maintenance.js';
+import { eventually, words } from '../support/stack.js';
+import { standInHealth, standInReboot, writeFirstBootIds } from '../support/stand-in-reboot.mjs';
+import { expectUnnoticedMaintenance, LICENCE_PORT } from './busy-site/maintenance.js';
 import { expectSameJobsRun, expectSessions, jobs, NODES, setUpBusySite } from './busy-site/site.js';
 import { foundUniversity } from './busy-site/university.js';
 import { expectWeeklyClass } from './busy-site/weekly-class.js';
@@ -21,6 +20,7 @@ import { drvs, outputOf, until, untilJob, untilOutput } from './people/lab.js';
 
 jest.setTimeout(SLOW_MS);
 
+const LICENCE_SERVER = '203.0.113.2';
 const SMALL_WORK = 'echo started; until [ -e ~/go ]; do sleep 1; done; echo ended';
 /** The admitted departments' jobs, each with the only node that it allows. */
 const small = [
@@ -51,9 +51,21 @@ const machines = {
     rmSync(`${host}/down-${node}`);
   },
   repair: async (node) => rmSync(`${host}/fault-${node}`),
-  pinnedPython,
+  licenceServer: LICENCE_SERVER,
   backupIntervalMs: 0,
 };
+
+/** In a network namespace of its own. Its link to this host goes with it. */
+async function startLicenceServer() {
+  const [server, ip] = [await Host.start(LICENCE_SERVER), await program('ip')];
+  const link = `licence${server.pid}`;
+  execFileSync(ip, words(`link add ${link} up type veth peer name eth0 netns ${server.pid}`));
+  execFileSync(ip, words(`address add 203.0.113.1/30 dev ${link}`));
+  await server.sh(`${ip} address add ${LICENCE_SERVER}/30 dev eth0; ${ip} link set eth0 up`);
+  const echo = `net.createServer((socket) => socket.pipe(socket)).listen(${LICENCE_PORT}, () => process.send(''))`;
+  await once(server.daemon(process.execPath, '-e', echo), 'message');
+  return { [Symbol.asyncDispose]: () => server.stop() };
+}
 
 async function prepare() {
   await foundUniversity();
@@ -105,8 +117,10 @@ describeAsRoot('A full, busy site', () => {
       await untilSameJobsRun();
     });
 
-    test('is rebooted by one command: each job starts once, no request fails and no session ends', () =>
-      expectUnnoticedMaintenance(machines));
+    test('is rebooted by one command: each job starts once, no request fails and no session ends', async () => {
+      await using _ = await startLicenceServer();
+      await expectUnnoticedMaintenance(machines);
+    });
 
     test('has kept each job on the nodes that it allows', async () => {
       expect(await nodesVisitedBy(jobs.container)).toEqual(['node2']);

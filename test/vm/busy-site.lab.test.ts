@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { expectUnnoticedMaintenance } from '../e2e/busy-site/maintenance.js';
+import { expectUnnoticedMaintenance, LICENCE_PORT } from '../e2e/busy-site/maintenance.js';
 import { setUpBusySite } from '../e2e/busy-site/site.js';
 import { tokens } from '../e2e/interactive/site.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
@@ -9,7 +9,6 @@ import { soon, startSite } from './site/site.js';
 /** Under emulation, backups without a break take two thirds of the nodes' CPU time. */
 const BACKUP_INTERVAL_MS = 420_000;
 const FAULT_FILE = '/etc/drvs/fault';
-const LICENCE_PORT = 27_000;
 /** The network and the mounts are set up after the boot, so the agent must not start by itself. */
 const SET_COMMANDS = `cd /etc/drvs
 printf '#!/bin/sh\nsystemctl disable drvs-agent; systemctl reboot' >reboot
@@ -30,22 +29,8 @@ const machines = {
     await machineOf(name).sh(`${site.mounts}; systemctl enable --now drvs-agent`);
   },
   repair: (name) => machineOf(name).sh(`rm ${FAULT_FILE}`),
-  // The echo after the wait shows that the connection has lasted.
-  pinnedPython: (wait) => `import os, socket, time
-licence = socket.create_connection(("${site.server.address}", ${LICENCE_PORT}))
-print("pinned", flush=True)
-${wait}
-licence.sendall(b"x"); assert licence.recv(1) == b"x"; licence.close()`,
   backupIntervalMs: BACKUP_INTERVAL_MS,
 };
-
-/** The file server also plays a licence server, outside the DRVM. */
-async function startLicenceServer() {
-  await site.server.sh(
-    `systemd-run systemd-socket-activate --listen=0.0.0.0:${LICENCE_PORT} --accept --inetd cat`,
-  );
-  await site.drvs('drvm', 'network', 'lab', '--outbound', `${site.server.address}/32`);
-}
 
 /** The part of a local stack's interface that the busy site uses. */
 async function start() {
@@ -97,8 +82,10 @@ describeAsRoot('A full, busy site', () => {
     test(
       'is rebooted by one command: each job starts once, no request fails and no session ends',
       async () => {
-        await startLicenceServer();
-        await expectUnnoticedMaintenance(machines);
+        await site.server.sh(
+          `systemd-run systemd-socket-activate --listen=0.0.0.0:${LICENCE_PORT} --accept --inetd cat`,
+        );
+        await expectUnnoticedMaintenance({ ...machines, licenceServer: site.server.address });
       },
       40 * 60_000,
     );

@@ -13,11 +13,12 @@ export interface Machines {
   untilDown(node: string): Promise<void>;
   boot(node: string, fault?: string): Promise<void>;
   repair(node: string): Promise<void>;
-  /** Python that prints `pinned`, and holds a connection that cannot move until `wait` has run. */
-  pinnedPython(wait: string): string;
+  /** A host outside the DRVM that echoes on LICENCE_PORT. */
+  licenceServer: string;
   backupIntervalMs: number;
 }
 
+export const LICENCE_PORT = 27_000;
 /** In eva's home, since she may belong to another department. */
 const RELEASE = 'release';
 const FAULT = 'bad memory';
@@ -77,9 +78,15 @@ async function startService() {
   return enter(application, 'eva');
 }
 
-async function startPinnedJob({ pinnedPython }: Machines) {
-  const wait = (condition) => `while ${condition}: time.sleep(2)`;
-  const python = `${pinnedPython(wait(`not os.path.exists("${RELEASE}")`))}\n${wait('not os.path.exists("end")')}`;
+/** The echo after its wait shows that its connection has lasted. */
+async function startPinnedJob({ licenceServer }: Machines) {
+  await stack.json('drvm', 'network', 'lab', '--outbound', `${licenceServer}/32`);
+  const python = `import os, socket, time
+licence = socket.create_connection(("${licenceServer}", ${LICENCE_PORT}))
+print("pinned", flush=True)
+while not os.path.exists("${RELEASE}"): time.sleep(2)
+licence.sendall(b"x"); assert licence.recv(1) == b"x"; licence.close()
+while not os.path.exists("end"): time.sleep(2)`;
   const id = await submit(
     'eva',
     '-w node2 --mem=25 --open-mode=append',
