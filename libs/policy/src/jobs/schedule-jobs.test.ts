@@ -66,6 +66,13 @@ test('the room that a saved job has left goes only to saved jobs', () => {
   expect(waitsOf(stateOf({ ...state, waiting: [first, short] })).get(2)).toBe(HOUR_MS);
 });
 
+test('a saved job keeps its own room from an older one, for which a running job is moved', () => {
+  const [spread, bound] = [saved(1, ['n0', 2], ['n1', 2]), saved(2, ['n1', 3])];
+  bound.request.excludedNodes = ['n0'];
+  const state = { nodes: nodesOf(2, 6), running: [running(9, 'n0', 9, 100)], waiting: [spread, bound] };
+  expect(scheduleJobs(stateOf(state))).toMatchObject({ starts: [{ id: 2 }], moves: [{ id: 9, to: 'n1' }] });
+});
+
 test('a saved job that needs an absent node holds up nobody', () => {
   expect(started({ waiting: [saved(1, ['n0', 3], ['gone', 3]), job(2, 4, 5)] })).toEqual([2]);
 });

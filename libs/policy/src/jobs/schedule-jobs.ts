@@ -2,7 +2,7 @@
  * Decides which jobs start now.
  *
  * 1. Jobs start in order: by priority, and then by fair share (fair-share.ts). Jobs that a drain has saved
- *    go before all others, and no other job gets the room that they have left.
+ *    go before all others, and no other job gets the room that they have left. Those whose own room is free go first.
  * 2. The first job of a set of nodes that does not fit gets a reservation, and the other jobs of that set wait for step 4.
  *    Jobs of other sets go on starting in order, if they delay no reservation.
  * 3. If moving running jobs makes room for a job with a reservation, nothing else starts.
@@ -75,6 +75,7 @@ export interface StartLimits {
 
 export function scheduleJobs(state: QueueState, limits?: StartLimits): Schedule {
   const pass = new Pass(state, limits);
+  pass.resumeInPlace();
   pass.startInOrder();
   if (state.mayMove === false || !pass.makeRoom()) pass.backfill();
   return pass.finish();
@@ -152,6 +153,14 @@ class Pass {
         ? state.running.filter(({ keptFor }) => keptFor === undefined)
         : state.running.slice();
     for (const job of this.#running) this.#count(job);
+  }
+
+  /** An older saved job that has lost a part of its room could otherwise take theirs, and they may fit nowhere else. */
+  resumeInPlace(): void {
+    for (const job of this.state.waiting) {
+      const nodes = job.isDisplaced && job.request.savedParts?.map(({ node }) => node);
+      if (nodes && placeJob({ ...this.#requestOf(job), nodes }, this.#free)) this.#tryToStart(job);
+    }
   }
 
   startInOrder(): void {
