@@ -61,7 +61,8 @@ export async function expectUnnoticedMaintenance(machines: Machines) {
   for (const { drained } of result.nodes)
     expect(drained.parked.flatMap(({ savedJobs }) => savedJobs)).not.toEqual([]);
   await expectSessions();
-  await expectSameJobsRun();
+  // A saved job may wait for a move that makes room for it.
+  await eventually('the saved jobs run again', () => expectSameJobsRun().then(() => true), SLOW_MS / 4);
   await expectResults();
   await run('ssh lab@drvs touch end', 'eva');
   await untilJob(pinned, { state: 'COMPLETED', restarts: 0 });

@@ -69,7 +69,18 @@ test('the room that a saved job has left goes only to saved jobs', () => {
 test('a saved job keeps its own room from an older one, for which a running job is moved', () => {
   const [spread, bound] = [saved(1, ['n0', 2], ['n1', 2]), saved(2, ['n1', 3])];
   bound.request.excludedNodes = ['n0'];
-  const state = { nodes: nodesOf(2, 6), running: [running(9, 'n0', 9, 100)], waiting: [spread, bound] };
+  const kept = [spread, bound].map(({ id, request: { savedParts: parts } }) => ({
+    ...running(0, '', 9),
+    parts,
+    keptFor: id,
+  }));
+  // A job of another set of nodes gets its turn, and from then on the kept room counts as taken.
+  const other = job(3, 1, 9, { request: request(1, { excludedNodes: ['n1'] }) });
+  const state = {
+    nodes: nodesOf(2, 6),
+    running: [running(9, 'n0', 9, 100), ...kept],
+    waiting: [spread, bound, other],
+  };
   expect(scheduleJobs(stateOf(state))).toMatchObject({ starts: [{ id: 2 }], moves: [{ id: 9, to: 'n1' }] });
 });
 

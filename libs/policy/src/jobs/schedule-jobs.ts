@@ -26,6 +26,7 @@ import {
   type JobPart,
   leastOf,
   type NodeAmounts,
+  occupy,
   occupyRoom,
   type PlaceRequest,
   placeJob,
@@ -197,7 +198,10 @@ class Pass {
     let rooms = this.#free;
     for (const { job, waitMs, parts } of this.#firstReservations()) {
       const request = this.#reservableOf(job);
-      const moves = placeJob(request, rooms) ? [] : movesToFit(request, rooms, this.#running, waitMs);
+      const kept = job.isDisplaced && this.#running.find(({ keptFor }) => keptFor === job.id);
+      const usable = kept ? copyOf(rooms) : rooms;
+      if (kept) occupy(usable, kept.parts, -1);
+      const moves = placeJob(request, usable) ? [] : movesToFit(request, usable, this.#running, waitMs);
       if (moves.length > 0) {
         Object.assign(this.#schedule, { moves, movesFor: this.#nodesAfter(moves, request) });
         return true;
