@@ -207,7 +207,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((async|driver|files|loader|localizable|graphql|host|membership|node|pipes|processes|project-tree|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((async|driver|files|loader|localizable|graphql|host|membership|node|pipes|processes|project-tree|search|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },

@@ -273,6 +273,7 @@ async function buildAll() {
       'libs/input',
       'libs/contracts/src/localizable',
       'libs/contracts/src/project-tree',
+      'libs/contracts/src/search',
       'apps/api/schema.graphql',
       'node_modules/next/package.json',
       'package-lock.json',

@@ -155,7 +155,7 @@ export const JobFilter = z.object({
     .string()
     .max(255)
     .optional()
-    .describe('Only the job or array with this id, and the jobs whose name or user contains this text'),
+    .describe('Only the jobs that have each of these words in their id, name, user or DRVM'),
 });
 export type JobFilter = z.infer<typeof JobFilter>;
 

@@ -1,6 +1,7 @@
 /** The job queue for the API. */
 
 import { msg, reviveMessage, type ServiceMethods } from '@drvs/contracts';
+import { hasWords } from '@drvs/contracts/search';
 import { askerOf, type OptionalMethods } from '../driver/methods.js';
 import { maySeePerson } from '../supervisor/people/visibility.js';
 import type { Parts } from '../supervisor/primary/parts.js';
@@ -67,7 +68,7 @@ export function jobMethods(
         .filter((job) => user === undefined || table.submissionOf(job).user === user)
         .filter((job) => state === undefined || shownStateOf(job) === state)
         .filter((job) => array === undefined || job.submission === array)
-        .filter((job) => search === undefined || isFoundBy(search, job, table.submissionOf(job).user))
+        .filter((job) => search === undefined || isFoundBy(deps, search, job))
         .sort((a, b) => b.id - a.id)
         .slice(0, limit)
         .map((job) => jobRow(deps, { job })),
@@ -177,7 +178,6 @@ function requeueableOn({ jobs: { table } }: JobMethodDeps, node: string): Job[] 
   return table.active().filter((job) => isHere(job) && table.submissionOf(job).mayRequeue);
 }
 
-function isFoundBy(search: string, { id, submission, name }: Job, user: string): boolean {
-  if ([id, submission].includes(Number(search.replace(/_\d*$/, '')))) return true;
-  return [name, user].some((text) => text.toLowerCase().includes(search.toLowerCase()));
+function isFoundBy({ jobs: { table }, spec }: JobMethodDeps, search: string, job: Job): boolean {
+  return hasWords(search, [table.nameOf(job), job.name, table.submissionOf(job).user, spec().drvmName]);
 }

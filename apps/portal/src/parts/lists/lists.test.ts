@@ -1,12 +1,5 @@
 import { expect, it } from '@jest/globals';
 import { type BulkProgress, runBulk } from './run-bulk';
-import { hasWords } from './search';
-
-it('finds every word in any of the texts, whatever its case and accents', () => {
-  const person = ['mnunez', 'María Núñez', null];
-  expect(['', ' ', 'NUNEZ maria', 'núñez ', 'mnu'].filter((words) => !hasWords(words, person))).toEqual([]);
-  expect(['maria perez', 'null', '.*'].filter((words) => hasWords(words, person))).toEqual([]);
-});
 
 it('sends all requests before it waits, and reports each refusal and failed operation', async () => {
   const calls: string[] = [];

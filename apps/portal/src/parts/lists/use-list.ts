@@ -1,6 +1,6 @@
+import { hasWords } from '@drvs/contracts/search';
 import { useSearchParams } from 'next/navigation';
 import { useEffect, useState } from 'react';
-import { hasWords } from './search';
 
 export const PAGE_ROWS = 50;
 /** The name of the search text, among the filters and in the URL. */

@@ -1,3 +1,4 @@
+import { hasWords } from '@drvs/contracts/search';
 import { Text } from '@mantine/core';
 import { Spotlight } from '@mantine/spotlight';
 import type { Icon } from '@tabler/icons-react';
@@ -6,7 +7,6 @@ import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { leaveFor } from '@/graphql/addresses';
 import { leave } from '@/parts/leave';
-import { hasWords } from '@/parts/lists/search';
 
 const MAX_SHOWN = 6;
 

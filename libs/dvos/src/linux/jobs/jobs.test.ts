@@ -1205,8 +1205,9 @@ describe('an array', () => {
     const listed = (filter) => call('job.list', { ...filter, before: null, limit: 9 }).map(({ id }) => id);
     expect(listed({ array: 1, state: 'FAILED' }).sort()).toEqual(['1_2', '1_4']);
     expect(listed({ array: 9 })).toEqual([]);
-    const found = ['1', '1_2', 'no such name', primary.jobs.table.find(1).name.slice(1).toUpperCase()];
-    expect(found.map((search) => listed({ search }).length)).toEqual([4, 4, 0, 4]);
+    const { name } = primary.jobs.table.find(1);
+    const found = ['1', '1_2', 'no such name', name.slice(1).toUpperCase(), `${name}\u0301 1_4`];
+    expect(found.map((search) => listed({ search }).length)).toEqual([4, 1, 0, 4, 1]);
   });
 
   test('repeats some elements in its directory, with the bounds and the limit of the whole', async () => {
