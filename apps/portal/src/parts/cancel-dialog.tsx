@@ -4,22 +4,19 @@ import type { ReactNode } from 'react';
 import { useMutation } from 'urql';
 import { CancelOperationMutation } from '@/graphql/operations';
 import { ConfirmDialog } from './confirm-dialog';
-import type { OperationDialogProps } from './retry-dialog';
+import { type OperationDialogProps, useOperationTitle } from './retry-dialog';
 
-export function CancelDialog({
-  operation: { id, kind, subject },
-  ...dialog
-}: OperationDialogProps): ReactNode {
+export function CancelDialog({ operation, ...dialog }: OperationDialogProps): ReactNode {
   const t = useTranslations('operations');
-  const tKinds = useTranslations('operation.kinds');
+  const title = useOperationTitle(operation);
   const [, cancel] = useMutation(CancelOperationMutation);
   return (
     <ConfirmDialog
-      title={`${tKinds.has(kind) ? tKinds(kind) : kind}: ${subject}`}
+      title={title}
       what={t('cancelWhat')}
       does={t('cancelIt')}
       declines={t('letRun')}
-      act={() => cancel({ id })}
+      act={() => cancel({ id: operation.id })}
       {...dialog}
     />
   );

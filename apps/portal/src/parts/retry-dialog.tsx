@@ -18,18 +18,19 @@ export interface OperationDialogProps {
   onDone?: () => void;
 }
 
+export function useOperationTitle({ kind, subject }: OperationDialogProps['operation']): string {
+  const t = useTranslations('operation.kinds');
+  return `${t.has(kind) ? t(kind) : kind}: ${subject}`;
+}
+
 /** A failed operation may be days old: this shows what it is, and of a drain what it would do now. */
-export function RetryDialog({
-  operation: { id, kind, subject, createdAt },
-  onClose,
-  onDone,
-}: OperationDialogProps): ReactNode {
+export function RetryDialog({ operation, onClose, onDone }: OperationDialogProps): ReactNode {
+  const { id, createdAt } = operation;
   const t = useTranslations('operations');
-  const tKinds = useTranslations('operation.kinds');
+  const title = useOperationTitle(operation);
   const moment = useMoment();
   const { data, error, refresh } = usePolledQuery({ query: OperationDrainsQuery, variables: { id } });
   const [, retry] = useMutation(RetryOperationMutation);
-  const title = `${tKinds.has(kind) ? tKinds(kind) : kind}: ${subject}`;
   const drains = data?.operation?.drains ?? [];
   return (
     <ConfirmDialog

@@ -76,7 +76,7 @@ export interface StartLimits {
 
 export function scheduleJobs(state: QueueState, limits?: StartLimits): Schedule {
   const pass = new Pass(state, limits);
-  pass.resumeInPlace();
+  pass.startSavedOnOwnNodes();
   pass.startInOrder();
   if (state.mayMove === false || !pass.makeRoom()) pass.backfill();
   return pass.finish();
@@ -157,7 +157,7 @@ class Pass {
   }
 
   /** An older saved job that has lost a part of its room could otherwise take theirs, and they may fit nowhere else. */
-  resumeInPlace(): void {
+  startSavedOnOwnNodes(): void {
     for (const job of this.state.waiting) {
       const nodes = job.isDisplaced && job.request.savedParts?.map(({ node }) => node);
       if (nodes && placeJob({ ...this.#requestOf(job), nodes }, this.#free)) this.#tryToStart(job);

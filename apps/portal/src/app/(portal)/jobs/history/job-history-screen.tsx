@@ -1,5 +1,5 @@
 'use client';
-import { Anchor, Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core';
+import { Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { JobHistoryQuery as History } from '@/gen/graphql';
@@ -7,7 +7,6 @@ import { JobHistoryQuery } from '@/graphql/jobs';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
-import Link from '@/parts/link';
 import { jobHref } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
@@ -16,7 +15,7 @@ import { Detail } from '@/parts/small';
 import { useAddress } from '@/parts/use-address';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { JobState } from '../../drvms/[name]/jobs/job-tables';
+import { JobName, JobState } from '../../drvms/[name]/jobs/job-tables';
 import classes from '../../drvms/[name]/jobs/job-tables.module.css';
 
 const PAGE = 50;
@@ -119,14 +118,6 @@ function JobRow({ job }: { job: History['jobHistory']['nodes'][number] }): React
   const t = useTranslations('jobHistory');
   const { amounts, duration } = useAmounts();
   const moment = useMoment();
-  const name = {
-    size: 'sm',
-    miw: 96,
-    lineClamp: 2,
-    style: { overflowWrap: 'anywhere' } as const,
-    title: job.name,
-    children: job.name || job.id,
-  };
   const href = jobHref({ name: job.drvm, id: job.drvmId }, job.count > 1 ? String(job.number) : job.id);
   return (
     <tr>
@@ -136,7 +127,9 @@ function JobRow({ job }: { job: History['jobHistory']['nodes'][number] }): React
         </Text>
         <Detail>{job.drvm}</Detail>
       </td>
-      <td>{job.hasPage ? <Anchor component={Link} href={href} {...name} /> : <Text {...name} />}</td>
+      <td>
+        <JobName job={job} href={job.hasPage ? href : undefined} />
+      </td>
       <td>
         <JobState state={job.state} />
         {!!job.exitCode && <Detail>{t('exitCode', { code: job.exitCode })}</Detail>}

@@ -23,6 +23,18 @@ const COLORS: Record<string, string> = {
   CANCELLED: 'gray',
 };
 
+export function JobName({ job, href }: { job: Pick<Job, 'id' | 'name'>; href?: string }): ReactNode {
+  const name = {
+    size: 'sm',
+    miw: 96,
+    lineClamp: 2,
+    style: { overflowWrap: 'anywhere' } as const,
+    title: job.name,
+    children: job.name || job.id,
+  };
+  return href ? <Anchor component={Link} href={href} {...name} /> : <Text {...name} />;
+}
+
 export function JobState({ state }: { state: string }): ReactNode {
   const t = useTranslations('jobs');
   return <Tag color={COLORS[state] ?? 'red'}>{t(`states.${state}`)}</Tag>;
@@ -99,17 +111,7 @@ export function JobTable({
               {!isOfArray && <ArrayLink drvm={drvm} job={job.id} size="xs" />}
             </td>
             <td>
-              <Anchor
-                component={Link}
-                href={jobHref(drvm, job.id)}
-                size="sm"
-                miw={96}
-                lineClamp={2}
-                style={{ overflowWrap: 'anywhere' }}
-                title={job.name}
-              >
-                {job.name || job.id}
-              </Anchor>
+              <JobName job={job} href={jobHref(drvm, job.id)} />
             </td>
             <td>
               <JobState state={state} />
