@@ -9,7 +9,7 @@ import { siteAccountChanged, withFormerSiteAccount } from '../../platform/grants
 import { AuthService, type Credentials } from './auth.service.js';
 
 const CHECK_EVERY_MS = 500;
-/** Checking a credential's access to DRVMs takes a transaction of its own, so beyond this many the credentials take turns. */
+/** Checking a credential's access to DRVMs takes a query of its own, so beyond this many the credentials take turns. */
 const MAX_ACCESS_CHECKS_PER_ROUND = 50;
 /** A WebSocket closes with this code when its credential is no longer valid. */
 export const SESSION_ENDED_CODE = 4401;

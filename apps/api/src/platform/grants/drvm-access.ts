@@ -6,6 +6,7 @@
  * After a restore of the database, a DRVM whose owner and shares may be out of date is closed to all but administrators.
  */
 import { type DrvmAccess, DrvsError, includesAccess, msg } from '@drvs/contracts';
+import { Prisma } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
 import { mayDo } from '../access/permissions.js';
 import type { Database, Transaction } from '../database/database.js';
@@ -24,14 +25,22 @@ export async function includeAdmitted(tx: Transaction): Promise<void> {
   await tx.$queryRaw`SELECT set_config('app.admitted', 'on', true)`;
 }
 
+type AccessRow = { id: string; access: DrvmAccess | null };
+
 /** @param tx bound to the actor. The caller has found the DRVMs as the actor. */
-export async function accessTo(
+export const accessTo = (
   tx: Transaction,
   actor: Actor,
   ids: readonly string[],
+): Promise<(id: string) => DrvmAccess> => readAccess(actor, ids, (sql) => tx.$queryRaw(sql));
+
+async function readAccess(
+  actor: Actor,
+  ids: readonly string[],
+  query: (sql: Prisma.Sql) => Promise<AccessRow[]>,
 ): Promise<(id: string) => DrvmAccess> {
   if (actor.role === 'supra-admin') return () => 'admin';
-  const rows = await tx.$queryRaw<{ id: string; access: DrvmAccess | null }[]>`
+  const rows = await query(Prisma.sql`
     SELECT d.id::text, CASE
         WHEN d.id = ANY ((SELECT app_foreign_drvms(${ids}::uuid[]))::uuid[]) THEN
           CASE WHEN d.id = ANY ((SELECT app_admitted_drvms())::uuid[]) THEN coalesce(g.access, 'use') END
@@ -42,7 +51,7 @@ export async function accessTo(
         ELSE g.access
       END AS access
     FROM unnest(${ids}::uuid[]) AS d (id)
-      LEFT JOIN private_drvm p ON p.drvm_id = d.id LEFT JOIN app_grants() g ON g.id = d.id`;
+      LEFT JOIN private_drvm p ON p.drvm_id = d.id LEFT JOIN app_grants() g ON g.id = d.id`);
   const highest = new Map<string, DrvmAccess>();
   for (const { id, access } of rows) {
     if (includesAccess(access ?? 'none', highest.get(id) ?? 'none')) highest.set(id, access ?? 'none');
@@ -112,7 +121,12 @@ export async function withLostAccess(database: Database, requests: readonly Acto
   const actor = needs[0]?.actor;
   if (actor === undefined) return new Set();
   const ids = needs.map(({ id }) => id);
-  const access = await database.as(actor, (tx) => accessTo(tx, actor, ids));
+  // A prepared statement, since every open notebook and login is checked twice a second. Only for a member is it bound to the user.
+  const access = await readAccess(actor, ids, (sql) =>
+    actor.role === 'member'
+      ? database.read(actor, { name: 'drvm-access', text: sql.text }, sql.values)
+      : database.as(actor, (tx) => tx.$queryRaw(sql)),
+  );
   return new Set(
     needs.filter(({ id, needed }) => !includesAccess(access(id), needed)).map((need) => need.actor),
   );

@@ -11,7 +11,7 @@ import {
   type JobRow,
   msg,
 } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
+import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import type { Params } from '../../driver/methods.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task, TaskRequest } from '../primary/task.js';
@@ -251,7 +251,7 @@ export class Applications {
     const { signal, spec } = this.deps;
     const hint = msg`See its output: \`drvs logs ${spec().drvmName} ${task.pid}\`.`;
     await task.changes.until(() => !task.record.queued || task.state === 'ended', signal);
-    for (let waitedMs = 0; !(await isListening(task, port)); waitedMs += RETRY_MS) {
+    for (let waitedMs = 0; !(await isListening(task, port)); ) {
       signal.throwIfAborted();
       const { ending } = task.record;
       if (ending) {
@@ -278,7 +278,9 @@ export class Applications {
           { hint },
         );
       }
-      await delay(RETRY_MS);
+      const pauseMs = pollIntervalMs(RETRY_MS, waitedMs);
+      await delay(pauseMs);
+      waitedMs += pauseMs;
     }
   }
 
