@@ -1,11 +1,7 @@
-/**
- * Examines and reads many small files in one thread of its own. Each asynchronous call would wake two threads, which takes
- * far longer than the call, and concurrent ones would let a hung pool hold all of libuv's threads.
- */
-import { once } from 'node:events';
+/** Examines and reads many small files in a thread of its own. */
 import type { BigIntStats } from 'node:fs';
-import { Worker } from 'node:worker_threads';
 import { type Directory, O_PATH } from './directory.js';
+import { FileThread } from './file-thread.js';
 
 export interface OpenedFile {
   /** From after it was opened, when an NFS client has asked its server. */
@@ -21,7 +17,6 @@ type Request =
   | { open: { path: Uint8Array; maxBytes?: number }[] }
   | { close: number[] };
 
-/** The thread's whole program. It is passed as text, so it uses no other name of this module and names no function. */
 function serve(pathFlag: number): void {
   const fs = process.getBuiltinModule('node:fs');
   const port = process.getBuiltinModule('node:worker_threads').parentPort!;
@@ -63,16 +58,11 @@ function serve(pathFlag: number): void {
 
 /** It serves one call at a time. A null in a result stands for a file that failed, or changed while it was read. */
 export class BatchReader implements AsyncDisposable {
-  readonly #worker = new Worker(`(${serve})(${O_PATH})`, { eval: true, execArgv: [] });
-
-  constructor() {
-    // A call that is waiting gets the error.
-    this.#worker.on('error', () => {}).unref();
-  }
+  readonly #thread = new FileThread<Request>(serve, O_PATH);
 
   /** Follows no link. The result ends with the first directory. */
   async stat(parent: Directory, names: readonly string[]): Promise<(BigIntStats | null)[]> {
-    const found = await this.#call<BigIntStats>({ stat: names.map((name) => parent.pathOf(name)) });
+    const found = await this.#thread.call<(BigIntStats | null)[]>({ stat: names.map((name) => parent.pathOf(name)) });
     return found.map((stats) => stats && withMethods(stats, parent));
   }
 
@@ -84,23 +74,17 @@ export class BatchReader implements AsyncDisposable {
   ): Promise<T> {
     if (files.length === 0) return use([]);
     const open = files.map(({ name, maxBytes }) => ({ path: parent.pathOf(name), maxBytes }));
-    const opened = await this.#call<OpenedFile>({ open });
+    const opened = await this.#thread.call<(OpenedFile | null)[]>({ open });
     for (const file of opened) if (file) withMethods(file.stats, parent);
     try {
       return await use(opened);
     } finally {
-      await this.#call({ close: opened.flatMap((file) => file?.fd ?? []) });
+      await this.#thread.call({ close: opened.flatMap((file) => file?.fd ?? []) });
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#worker.terminate();
-  }
-
-  async #call<T>(request: Request): Promise<(T | null)[]> {
-    if (this.#worker.threadId < 0) throw new Error('the thread that reads the files has ended');
-    this.#worker.postMessage(request);
-    return (await once(this.#worker, 'message'))[0];
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#thread[Symbol.asyncDispose]();
   }
 }
 

@@ -24,6 +24,8 @@ export const isRoot = (): boolean => process.geteuid?.() === 0;
 export const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
 export const systemError = (code: string): Error => Object.assign(new Error(code), { code });
 export const modeOf = ({ mode }: BigIntStats): number => Number(mode) & 0o7777;
+/** For utimes. libuv truncates to microseconds, and the quotient may be just below one. */
+export const secondsOf = (ms: number): number => (ms + 0.0005) / 1_000;
 
 export const unless =
   (...codes: string[]) =>
@@ -94,7 +96,7 @@ export class Directory implements AsyncDisposable {
   /** @param owner the host uid and gid of what root creates here */
   private constructor(
     readonly inode: Inode,
-    private readonly owner: number,
+    readonly owner: number,
     private readonly depth: number,
   ) {}
 
@@ -192,8 +194,7 @@ export class Directory implements AsyncDisposable {
 
   /** Does not follow a link. The time is kept to the microsecond. */
   async setTime(name: string, modifiedMs: number): Promise<void> {
-    // libuv truncates to microseconds, and the quotient may be just below one.
-    const seconds = (modifiedMs + 0.0005) / 1_000;
+    const seconds = secondsOf(modifiedMs);
     await fs.lutimes(this.pathOf(name), seconds, seconds);
   }
 

@@ -5,6 +5,7 @@ import { type ArchiveBatch, type ArchiveEntry, DrvsError, type Localizable, msg 
 import { mapAcls, writeAcls } from './archive-acls.js';
 import { writeAttributes } from './archive-attributes.js';
 import { type Owners, restoredGidOf, restoredUidOf } from './archive-owners.js';
+import { BatchWriter } from './batch-writer.js';
 import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
 import type { FileCalls } from './file-calls.js';
 import type { HomeUsage } from './home-usage.js';
@@ -21,6 +22,10 @@ export class HomeImport {
   /** The entries of the stack's directories, whose modes and times are set when they are complete. */
   readonly #entered: ArchiveEntry[] = [];
   #file: { handle: FileHandle; entry: ArchiveEntry; name: string; offset: number } | null = null;
+  readonly #smallFiles = new BatchWriter<ArchiveEntry>((error, entry) => {
+    this.path = `/${entry.path}`;
+    return explain(error, entry);
+  });
   #bytes = 0;
   #hasHome = false;
   #withoutAttributes = 0;
@@ -44,12 +49,16 @@ export class HomeImport {
       at += length;
       if (bytes.length !== length || offset + length > entry.size) throw malformed(entry);
       try {
-        if (offset === 0) await this.#create(entry);
-        if (entry.kind === 'file') await this.#append(entry, offset, bytes);
+        if (offset === 0 && isPlainFile(entry, bytes)) await this.#addPlainFile(entry, bytes);
+        else {
+          if (offset === 0) await this.#create(entry);
+          if (entry.kind === 'file') await this.#append(entry, offset, bytes);
+        }
       } catch (error) {
-        throw ['EEXIST', 'EINVAL', 'ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? malformed(entry) : error;
+        throw explain(error, entry);
       }
     }
+    await this.#smallFiles.flush();
   }
 
   /** @returns warnings. @throws DrvsError when the archive is incomplete */
@@ -64,20 +73,34 @@ export class HomeImport {
   async close(): Promise<void> {
     await using _staging = this.staging;
     await using _stack = this.#stack;
+    await using _smallFiles = this.#smallFiles;
     await this.#file?.handle.close();
   }
 
-  async #create(entry: ArchiveEntry): Promise<void> {
+  /** Makes the entry's directory the top of the stack. @returns its name there */
+  async #goTo(entry: ArchiveEntry): Promise<string> {
     if (this.#file !== null) throw malformed(this.#file.entry);
+    const parents = belowHome(entry.path);
+    const name = parents.pop();
+    await this.#leaveTo(parents);
+    if (name === undefined || this.#stack.names.length !== parents.length) throw malformed(entry);
+    return name;
+  }
+
+  async #addPlainFile(entry: ArchiveEntry, bytes: Uint8Array): Promise<void> {
+    const name = await this.#goTo(entry);
+    this.#count(bytes.length);
+    const file = { bytes, mode: entry.mode, modifiedMs: modifiedMsOf(entry), owner: this.#ownerOf(entry) };
+    this.#smallFiles.add(entry, this.#stack.top, name, file);
+  }
+
+  async #create(entry: ArchiveEntry): Promise<void> {
     if (entry.path === '' || entry.path === HOME) {
-      if (entry.kind !== 'directory') throw malformed(entry);
+      if (entry.kind !== 'directory' || this.#file !== null) throw malformed(entry);
       this.#hasHome ||= entry.path === HOME;
       return;
     }
-    const parents = belowHome(entry.path);
-    const name = parents.pop()!;
-    await this.#leaveTo(parents);
-    if (this.#stack.names.length !== parents.length) throw malformed(entry);
+    const name = await this.#goTo(entry);
     const { top } = this.#stack;
     if (entry.kind === 'file')
       this.#file = { handle: await top.createFile(name, 0o600), entry, name, offset: 0 };
@@ -93,6 +116,7 @@ export class HomeImport {
   }
 
   async #link(name: string, entry: ArchiveEntry): Promise<void> {
+    await this.#smallFiles.flush();
     const parents = belowHome(entry.target);
     const first = parents.pop() ?? '';
     await using stack = new DirectoryStack(this.staging);
@@ -123,14 +147,16 @@ export class HomeImport {
     const { names } = this.#stack;
     while (names.some((name, at) => name !== parents[at])) {
       const name = names.at(-1)!;
+      await this.#smallFiles.flush();
       await this.#stack.pop();
       await this.#setAttributes(name, this.#entered.pop()!);
     }
   }
 
   async #setAttributes(name: string, entry: ArchiveEntry): Promise<void> {
-    const { uid, gid, mode, modifiedMs, modifiedNanos } = entry;
-    const { firstUid, calls } = this.owners;
+    const { mode } = entry;
+    const { calls } = this.owners;
+    const owner = this.#ownerOf(entry);
     const { top } = this.#stack;
     const userOf = (id: number): number => restoredUidOf(this.owners, id);
     const groupOf = (id: number): number => restoredGidOf(this.owners, id);
@@ -140,11 +166,16 @@ export class HomeImport {
       if (!this.attributeCalls || !(await writeAttributes(this.attributeCalls, inode, entry.attributes)))
         this.#withoutAttributes++;
     }
-    if (firstUid !== undefined) await top.setOwner(name, userOf(uid), groupOf(gid));
-    await top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
+    if (owner) await top.setOwner(name, ...owner);
+    await top.setAttributes(name, mode, modifiedMsOf(entry));
     if (!calls || entry.kind === 'symlink' || !(entry.acl || entry.defaultAcl)) return;
     await using inode = await top.hold(name);
     await writeAcls(calls, inode, { mode, ...mapAcls(entry, userOf, groupOf) });
+  }
+
+  #ownerOf({ uid, gid }: ArchiveEntry): [uid: number, gid: number] | undefined {
+    const { owners } = this;
+    return owners.firstUid === undefined ? undefined : [restoredUidOf(owners, uid), restoredGidOf(owners, gid)];
   }
 
   #count(bytes: number): void {
@@ -163,6 +194,19 @@ export function requireWithinDisk({ limitBytes }: HomeUsage, bytes: number): voi
     },
   );
 }
+
+const modifiedMsOf = ({ modifiedMs, modifiedNanos }: ArchiveEntry): number =>
+  modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000;
+
+/** Whether `bytes` are a whole file that has no holes, extended attributes or ACL. */
+function isPlainFile({ kind, size, attributes, acl, defaultAcl }: ArchiveEntry, bytes: Uint8Array): boolean {
+  if (kind !== 'file' || bytes.length !== size || attributes || acl || defaultAcl) return false;
+  const [from, to] = dataRanges(bytes).next().value ?? [0, 0];
+  return from === 0 && to === size;
+}
+
+const explain = (error: unknown, entry: ArchiveEntry): unknown =>
+  ['EEXIST', 'EINVAL', 'ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? malformed(entry) : error;
 
 function* dataRanges(bytes: Uint8Array): Generator<[from: number, to: number]> {
   let from = 0;

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import type { ArchiveBatch } from '@drvs/contracts';
 import type { Restic } from '../restic.js';
 import { readSnapshot } from '../snapshot-streams.js';
@@ -14,6 +15,8 @@ import { batchesOf, type Piece, piecesOfTar } from '../tar.js';
 import { readIndex } from './backup-index.js';
 import { readVolume, VolumeReader } from './volumes.js';
 
+const READ_AHEAD = 4;
+
 /** Reads all files of a backup of either format. What `take` got must not be relied on until this resolves. */
 export async function readFiles(
   restic: Restic,
@@ -22,8 +25,9 @@ export async function readFiles(
   onProgress: OnProgress,
 ): Promise<void> {
   if (manifest.incremental === undefined) return readBackup(restic, manifest, take, onProgress);
-  for await (const batch of counted(batchesOf(piecesOf(restic, manifest)), manifest, onProgress))
-    await take(batch);
+  // The repository is read while a batch is taken.
+  const batches = counted(batchesOf(piecesOf(restic, manifest)), manifest, onProgress);
+  for await (const batch of Readable.from(batches, { highWaterMark: READ_AHEAD })) await take(batch);
 }
 
 /** Reads the index of an incremental backup and some of its volumes. @throws UnreadableSnapshot */
