@@ -1,9 +1,10 @@
 /**
  * A Python program that gives its own installation valid bytecode, which no task can write later. Packages bring most
  * of it, but the installer's copies lose the modification times that it is checked against. A source that has the
- * recorded size gets its time back, and the rest is compiled. Sources that do not compile, such as test data, are skipped.
+ * recorded size gets its time back, and the rest is compiled. The packages' own tests, which are half of the work, and
+ * sources that do not compile are skipped.
  */
-export const COMPILE_BYTECODE = `import compileall, glob, importlib.util, os, struct, sysconfig
+export const COMPILE_BYTECODE = `import compileall, glob, importlib.util, os, re, struct, sysconfig
 library = sysconfig.get_path('stdlib')
 for source in glob.iglob(glob.escape(library) + '/**/*.py', recursive=True):
     try:
@@ -13,4 +14,4 @@ for source in glob.iglob(glob.escape(library) + '/**/*.py', recursive=True):
             os.utime(source, (time, time))
     except (OSError, struct.error):
         pass
-compileall.compile_dir(library, maxlevels=50, quiet=2)`;
+compileall.compile_dir(library, maxlevels=50, quiet=2, rx=re.compile('/site-packages/[^/]+/(.+/)?tests/'))`;

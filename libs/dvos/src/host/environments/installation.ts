@@ -111,7 +111,7 @@ async function installWithMicromamba(work: Work): Promise<string[]> {
   const mib = Math.ceil(withinLimit(installation, downloadBytes) / 2 ** 20);
   await progress.log(msg`| ${packages.length} packages, ${mib} MiB to download`);
   await work.store.requireSpare(downloadBytes);
-  const command = createCommand(installation, packages, '--always-copy');
+  const command = createCommand(installation, packages, '--always-copy', '--no-pyc');
   const { process: child, done } = startInSandbox(sandbox, command, signal);
   for await (const line of linesOf(child.stdout!.setEncoding('utf8')))
     if (/^(Linking|Transaction (starting|finished))/.test(line)) await progress.log(`| ${line}`);
