@@ -36,6 +36,8 @@ type Restoration = z.output<(typeof ImageMethods)['image.restore']['params']>;
 /** An upload whose operation never came, or was cancelled while it was queued. */
 const UPLOAD_KEPT_MS = 6 * 3_600_000;
 const UPLOAD = '.upload';
+/** Far less than what must stay free. */
+const CHECK_DISK_EVERY_BYTES = 16 * 2 ** 20;
 
 export class ImageJobs {
   /** By image id. */
@@ -52,7 +54,7 @@ export class ImageJobs {
 
   async upload(id: string, offset: number, bytes: Uint8Array): Promise<void> {
     if (offset === 0) await mkdir(this.folder, { recursive: true, mode: 0o700 });
-    await requireFreeDisk(this.folder);
+    if (offset % CHECK_DISK_EVERY_BYTES < bytes.length) await requireFreeDisk(this.folder);
     await using file = await open(this.#uploadOf(id), offset === 0 ? 'w' : 'r+', 0o600);
     for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at, null, offset + at)).bytesWritten;
   }
