@@ -9,6 +9,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
@@ -19,6 +20,7 @@ const FRESH_FILES = 45_000;
 const LARGE_BYTES = Math.round(((MIB / 10) * 2 ** 20 - 200 * 8_192) / 20);
 const password = 'benchmark';
 
+requirePrograms({ restic: 'restic' });
 const stack = await startStack(1);
 const files = join(stack.folder, 'files');
 const repository = join(stack.folder, 'repository');

@@ -5,6 +5,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
 
@@ -37,6 +38,7 @@ async function bare() {
   }
 }
 
+requirePrograms({ micromamba: 'micromamba' });
 const [ours, peers] = [[], []];
 const stack = await startStack(1);
 try {

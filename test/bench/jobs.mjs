@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { arrayOf, NOW } from './support/job-scripts.mjs';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
@@ -22,6 +23,7 @@ const queueOf = (jobs) => `began=$(now)
   echo $(($(now) - began)); scancel --me; settle`;
 
 const numbersIn = (text) => String(text).trim().split('\n').map(Number);
+requirePrograms({ slurmctld: 'slurm-wlm', slurmdbd: 'slurmdbd', munged: 'munge', mariadbd: 'mariadb-server' });
 const report = new Report();
 const stack = await startStack(1);
 const ours = async (script) => numbersIn(await stack.drvs('run', 'lab', 'bash', '-c', `${NOW}; ${script}`));

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { settleMemory } from './support/memory.mjs';
 import { freePort } from './support/ports.mjs';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { CLI, timeScript } from './support/shell.mjs';
 import { source } from './support/source.mjs';
@@ -14,6 +15,7 @@ const { makeAuthority } = await source('test/sim/ipc-certificates.ts');
 
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
 const MIB = 1_024;
+requirePrograms({ rsync: 'rsync', micromamba: 'micromamba' });
 const report = new Report();
 process.env.DRVS_LINK_PORT = String(await freePort());
 const stack = await startStack(1);

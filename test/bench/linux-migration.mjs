@@ -1,107 +1,17 @@
 // The pause of a moving `linux` task as the program sees it, against `runc checkpoint`, a TLS copy and `runc restore` on
 // /dev/shm, and the supervisors' peak memory. Needs root, Debian's python3 and 6 GiB of free memory. --quick only checks that it runs.
-import { execFileSync, fork } from 'node:child_process';
-import { once } from 'node:events';
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { startRunc } from './peers/runc.mjs';
 import { settleMemory } from './support/memory.mjs';
 import { clearGaps, commandOf, takeGap } from './support/pause-guest.mjs';
 import { median, Report } from './support/report.mjs';
-import { source } from './support/source.mjs';
 import { startStack } from './support/stack.mjs';
-
-const { fetchCriu } = await source('libs/dvos/src/linux/host/checkpoint/criu-programs.ts');
-const { makeAuthority } = await source('test/sim/ipc-certificates.ts');
-const { ociSpec } = await source('libs/dvos/src/linux/host/oci-spec.ts');
-const { program } = await source('libs/dvos/src/host/programs.ts');
 
 const isQuick = process.argv.includes('--quick');
 const SIZES_MIB = isQuick ? [32, 64] : [64, 1024];
 const ROUNDS = isQuick ? 1 : 3;
-/** Below the uids of all DRVMs. */
-const PEER_UID = 0x0f00_0000;
-
-/** A container like a task's, without a network device or limits. */
-async function startPeer() {
-  const [folder, images] = ['/run', '/dev/shm'].map((parent) => mkdtempSync(join(parent, 'drvs-bench-')));
-  const [root, home, from, into] = [
-    join(folder, 'root'),
-    join(folder, 'home'),
-    join(images, 'from'),
-    join(images, 'into'),
-  ];
-  for (const path of [folder, root, home]) {
-    mkdirSync(path, { recursive: true });
-    chmodSync(path, path === folder ? 0o711 : 0o777);
-  }
-  for (const name of ['bin', 'lib', 'lib64']) symlinkSync(`usr/${name}`, join(root, name));
-  writeFileSync(join(folder, 'criu.conf'), 'network-lock skip\n');
-  const env = {
-    PATH: `${dirname(await fetchCriu())}:${process.env.PATH}`,
-    CRIU_CONFIG_FILE: join(folder, 'criu.conf'),
-  };
-  const path = await program('runc');
-  const runc = (...args) =>
-    execFileSync(path, ['--root', join(folder, 'state'), ...args, 'peer'], { env, stdio: 'ignore' });
-  const criu = (at) => [
-    '--tcp-established',
-    '--file-locks',
-    '--manage-cgroups-mode',
-    'ignore',
-    '--image-path',
-    at,
-  ];
-
-  const { key, certificate } = await (await makeAuthority()).issue('peer');
-  const [listener, sender] = [0, 1].map(() => fork(new URL('peers/tls-copy.mjs', import.meta.url)));
-  const ask = async (child, message) => child.send(message) && (await once(child, 'message'))[0];
-  const { port } = await ask(listener, { key, certificate, into });
-  return {
-    async start(mib) {
-      const binds = [
-        { source: '/usr', destination: '/usr' },
-        { source: home, destination: '/home', isWritable: true },
-      ];
-      const container = { root, hostname: 'peer', args: commandOf(mib), env: [], cwd: '/home', binds };
-      const config = ociSpec({
-        ...container,
-        firstUid: PEER_UID,
-        cgroupsPath: `/${basename(folder)}`,
-        memoryBytes: 1 << 26,
-      });
-      writeFileSync(join(folder, 'config.json'), JSON.stringify(config));
-      runc('delete', '--force');
-      clearGaps(home);
-      runc('run', '--detach', '--bundle', folder);
-      await takeGap(home);
-    },
-    async move() {
-      for (const each of [from, into]) execFileSync('mkdir', ['-m', '755', each]);
-      clearGaps(home);
-      runc('checkpoint', ...criu(from));
-      await ask(sender, { port, files: readdirSync(from).map((name) => join(from, name)) });
-      runc('restore', '--detach', '--bundle', folder, ...criu(into));
-      const gap = await takeGap(home);
-      for (const each of [from, into]) rmSync(each, { recursive: true });
-      return gap;
-    },
-    stop() {
-      runc('delete', '--force');
-      for (const child of [listener, sender]) child.kill();
-      for (const each of [folder, images]) rmSync(each, { recursive: true, force: true });
-    },
-  };
-}
 
 function peakMiB(node, drvmId) {
   const { pid } = JSON.parse(
@@ -116,7 +26,7 @@ const nodes = ['node1', 'node2'];
 const stack = await startStack(2);
 let peer;
 try {
-  peer = await startPeer();
+  peer = await startRunc();
   await stack.drvs('tenant', 'create', 'bench');
   const size = [
     '--cpu',
@@ -145,7 +55,9 @@ try {
     const [program, ...args] = commandOf(mib);
     clearGaps(home);
     const { pid } = await stack.rest('POST', '/drvms/lab/processes', { program, args, node: nodes[0] });
-    await Promise.all([takeGap(home), peer.start(mib)]);
+    clearGaps(peer.home);
+    await peer.start('peer', commandOf(mib));
+    await Promise.all([home, peer.home].map(takeGap));
     const [ours, peers, pauses] = [[], [], []];
     for (let round = 1; round <= ROUNDS; round++) {
       await settleMemory();
@@ -158,7 +70,9 @@ try {
       pauses.push(result.pauseMs);
       ours.push(await takeGap(home));
       await settleMemory();
-      peers.push(await peer.move());
+      clearGaps(peer.home);
+      await peer.move('peer');
+      peers.push(await takeGap(peer.home));
     }
     await stack.drvs('kill', 'lab', String(pid), 'SIGKILL');
     reported.push(median(pauses));
@@ -182,7 +96,7 @@ try {
   report.add({ name: 'pauseMsFixed', unit: 'ms', ours: [reported[0] - perMiB * SIZES_MIB[0]] });
   report.add({ name: 'pauseMsPerMiB', unit: 'ms', ours: [perMiB] });
 } finally {
-  peer?.stop();
+  await peer?.stop();
   await stack.stop();
 }
 report.end();

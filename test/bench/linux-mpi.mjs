@@ -1,6 +1,7 @@
 // An Open MPI program on three slices of half a CPU each, against one of them. Needs root, Open MPI and two idle cores.
 // --quick only checks that it runs.
 import { fileURLToPath } from 'node:url';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
@@ -10,6 +11,7 @@ const TIMES = isQuick ? 1 : 3;
 const ROUNDS = 5;
 const TRIAL_NUMBERS = 100_000_000;
 
+requirePrograms({ mpicc: 'libopenmpi-dev' });
 const report = new Report();
 const stack = await startStack(3);
 

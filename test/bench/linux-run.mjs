@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { settleMemory } from './support/memory.mjs';
+import { requirePrograms } from './support/programs.mjs';
 import { median, Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
@@ -46,6 +47,7 @@ for _ in range(${SIZE}): np.fft.fft(np.sort(np.random.default_rng(1).random(2 **
   'a C build in a task': `for n in $(seq ${Math.ceil(SIZE / 5)}); do cc -O2 -o "$TMPDIR/program" native/*.c; done`,
 };
 
+requirePrograms({ cc: 'gcc' });
 const report = new Report();
 const { tree } = await detectCgroups(`bench-${process.pid}`);
 const group = tree.group('host');

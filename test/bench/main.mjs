@@ -1,7 +1,7 @@
 // Runs the benchmarks, one after another (they would take each other's time), and prints each figure as a ratio to a peer
 // that ran in turn with ours. `npm run bench` all, `npm run bench -- migration ipc` some, `-- --list` their names.
 // `ipc/local,remote` runs parts of one that has parts; flags such as --json are handed on.
-// `-- --write [NAME…]` puts the figures into docs/performance.md (support/publish.mjs).
+// `-- --write [NAME…]` puts the figures into the manual (support/publish.mjs).
 // `-- --against COMMIT [PATH…]` instead compares the main paths (support/main-paths.mjs) with that commit.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';

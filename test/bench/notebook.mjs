@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { COURSE, createCourse, installBare, startBare } from './support/jupyter.mjs';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 
@@ -14,6 +15,7 @@ const { ltiBrowser } = await source('test/support/lti-platform.ts');
 const ROUNDS = 3;
 const IMPORT_ROUNDS = 7;
 const IMPORTS = 'import ipykernel.kernelapp, matplotlib.pyplot, time; print(time.process_time())';
+requirePrograms({ micromamba: 'micromamba' });
 const report = new Report();
 const stack = await startStack(...words('--no-demo --nodes 1'));
 const drvs = (line) => stack.json(...words(line));

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
@@ -23,6 +24,7 @@ int main(void) {
 const spin = (jobs) =>
   `rm -f spin-*; OMP_PROC_BIND=true sbatch -QW -a 1-${jobs} -o spin-%a --wrap ./spin; sort -n spin-* | tail -n 1`;
 
+requirePrograms({ gcc: 'gcc' });
 const report = new Report();
 const stack = await startStack(1);
 const run = async (drvm, script) => Number(await stack.drvs('run', drvm, 'bash', '-c', `${NOW}; ${script}`));

@@ -2,11 +2,12 @@
 // during transfers; and the gateway's memory. Needs root and openssh-server.
 
 import { fork, spawn } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { settleMemory } from './support/memory.mjs';
 import { freePort } from './support/ports.mjs';
+import { requirePrograms } from './support/programs.mjs';
 import { quantile, Report } from './support/report.mjs';
 import { timeScript } from './support/shell.mjs';
 import { startStack } from './support/stack.mjs';
@@ -14,10 +15,7 @@ import { startStack } from './support/stack.mjs';
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
 const MIB = 1_024;
 const SSHD = '/usr/sbin/sshd';
-if (!existsSync(SSHD)) {
-  console.error(`The peer ${SSHD} is missing. Install openssh-server.`);
-  process.exit(2);
-}
+requirePrograms({ [SSHD]: 'openssh-server' });
 const report = new Report();
 const [ownPort, peerPort, barePort] = [await freePort(), await freePort(), await freePort()];
 process.env.DRVS_SSH_PORT = String(ownPort);

@@ -6,6 +6,7 @@ import { createServer } from 'node:https';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
+import { requirePrograms } from './support/programs.mjs';
 import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 
@@ -15,6 +16,7 @@ const { program } = await source('libs/dvos/src/host/programs.ts');
 const { buildDebianImage } = await source('libs/dvos/src/vm/host/pool-images.ts');
 
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
+requirePrograms({ curl: 'curl', openssl: 'openssl' });
 const report = new Report();
 const stack = await startLinuxStack(1);
 const cwd = join(stack.data, '..');

@@ -38,7 +38,7 @@ export const benchmarksOf = (page) =>
     (page.match(TABLE) ?? []).flatMap((table) => rowsOf(table).flatMap((cells) => benchmarkOf(cells) ?? [])),
   );
 
-/** A figure is published if it has a target, or a row on the page. */
+/** A figure is published if it has a row on the page. */
 export function publishedRows(page, benchmark, rows) {
   const present = new Set(
     (page.match(TABLE) ?? [])
@@ -46,12 +46,11 @@ export function publishedRows(page, benchmark, rows) {
       .filter((cells) => benchmarkOf(cells) === benchmark)
       .map(keyOf),
   );
-  return rows.filter((row) => row.wanted !== null || present.has(keyOf(cellsFor(benchmark, row))));
+  return rows.filter((row) => present.has(keyOf(cellsFor(benchmark, row))));
 }
 
 /**
- * A figure replaces the row with its name and peer, wherever that is. The others take the place of the benchmark's last
- * row, and rows that the benchmark no longer measures are removed.
+ * A figure replaces the row with its name and peer, wherever that is. Rows that the benchmark no longer measures are removed.
  * @param rows of `rowOf`
  */
 export function withFigures(page, benchmark, rows) {
@@ -59,7 +58,6 @@ export function withFigures(page, benchmark, rows) {
   if (fresh.size < rows.length) throw new Error(`two figures of ${benchmark} have the same name and peer`);
   const tables = (page.match(TABLE) ?? []).map(rowsOf);
   const own = tables.flat().filter((cells) => benchmarkOf(cells) === benchmark);
-  const added = [...fresh.values()].filter((cells) => !own.some((old) => keyOf(old) === keyOf(cells)));
   let next = 0;
   return page.replace(TABLE, (text) => {
     const [head, ...body] = tables[next++];
@@ -68,7 +66,7 @@ export function withFigures(page, benchmark, rows) {
       throw new Error(`the table with ${benchmark} needs the columns ${COLUMNS.join(', ')}`);
     const updated = body.flatMap((cells) =>
       own.includes(cells)
-        ? [fresh.get(keyOf(cells)), ...(cells === own.at(-1) ? added : [])].filter(Boolean)
+        ? [fresh.get(keyOf(cells))].filter(Boolean)
         : [cells],
     );
     return `${markdownTable([head, ...updated])}\n`;

@@ -1,4 +1,4 @@
-// `npm run bench -- --write`: measures for docs/performance.md, whose figures are from one idle machine.
+// `npm run bench -- --write`: measures for the manual, whose figures are from one idle machine.
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,15 +6,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { benchmarksOf, publishedRows, withFigures } from './performance-page.mjs';
 import { rowOf } from './report.mjs';
 
-const PAGE = join(import.meta.dirname, '../../../docs/performance.md');
+const PAGES = ['performance.md', 'webassembly/performance.md'].map((name) =>
+  join(import.meta.dirname, '../../../docs', name),
+);
 const MIN_ROUNDS = 3;
 /** Of all processors together. */
 const MAX_BUSY_SHARE = 0.1;
 const IDLE_SAMPLES = { ms: 2_000, count: 15 };
 
-const readPage = () => readFileSync(PAGE, 'utf8');
+const benchmarksIn = (page) => benchmarksOf(readFileSync(page, 'utf8'));
 
-export const publishedBenchmarks = () => benchmarksOf(readPage());
+export const publishedBenchmarks = () => PAGES.flatMap((page) => [...benchmarksIn(page)]);
 
 async function busyShare() {
   const sum = (pick) => cpus().reduce((total, { times }) => total + pick(times), 0);
@@ -47,13 +49,15 @@ export const mergeRounds = (measurements) =>
  * @param run gets variables for the benchmark's environment, and returns whether it has succeeded
  */
 export async function publish(benchmark, run) {
+  const page = PAGES.find((each) => benchmarksIn(each).has(benchmark));
+  if (page === undefined)
+    throw new Error(`the manual has no row of ${benchmark}; add one to the table where its figures belong`);
+  const readPage = () => readFileSync(page, 'utf8');
   const { model } = cpus()[0];
   if (!readPage().includes(model))
     throw new Error(
       `the page's figures are not from this processor; name "${model}" there, and write them all`,
     );
-  if (!publishedBenchmarks().has(benchmark))
-    throw new Error(`the page has no row of ${benchmark}; add one to the table where its figures belong`);
   using folder = mkdtempDisposableSync(join(tmpdir(), 'drvs-rounds-'));
   const file = join(folder.path, 'rounds.jsonl');
   writeFileSync(file, '');
@@ -69,7 +73,7 @@ export async function publish(benchmark, run) {
     const all = measurements.map((each) => ({ ...rowOf(each), rounds: each.ours.length }));
     const rows = publishedRows(readPage(), benchmark, all);
     if (rows.length > 0 && rows.every(({ rounds }) => rounds >= MIN_ROUNDS))
-      return writeFileSync(PAGE, withFigures(readPage(), benchmark, rows));
+      return writeFileSync(page, withFigures(readPage(), benchmark, rows));
   }
-  throw new Error(`it has no figure with a target, or one with fewer than ${MIN_ROUNDS} rounds`);
+  throw new Error(`it has no figure with a row in the manual, or one with fewer than ${MIN_ROUNDS} rounds`);
 }
