@@ -28,17 +28,20 @@ describe('the screen of a DRVM', () => {
     await screen.findByText('No matching processes.');
   });
 
-  it("shows a member the output of their own program, and not a colleague's", async () => {
-    const processes = [aProcess({ pid: 7, account: 'beto' }), aProcess({ pid: 8, account: 'ana' })];
-    const drvmAccounts = [{ name: 'ana', uid: 2_000, home: '/home/ana', state: 'active', isOwn: true }];
-    const sharing = { isPrivate: false, access: 'use', shares: [] };
-    const api = await show(aula, {
-      role: 'member',
-      api: { ...ofDrvmScreen(aDrvm({ accounts: 'personal' }), processes), drvmAccounts, sharing },
-    });
-    await waitFor(() => expect(api.callsOf('output')).not.toEqual([]));
-    expect(new Set(api.callsOf('output').map(({ pid }) => pid))).toEqual(new Set([8]));
-  });
+  it.each(['member', 'auditor'])(
+    "shows the %s their own program's output, and not a colleague's",
+    async (role) => {
+      const processes = [aProcess({ pid: 7, account: 'beto' }), aProcess({ pid: 8, account: 'ana' })];
+      const drvmAccounts = [{ name: 'ana', uid: 2_000, home: '/home/ana', state: 'active', isOwn: true }];
+      const sharing = { isPrivate: false, access: 'use', shares: [] };
+      const api = await show(aula, {
+        role,
+        api: { ...ofDrvmScreen(aDrvm({ accounts: 'personal' }), processes), drvmAccounts, sharing },
+      });
+      await waitFor(() => expect(api.callsOf('output')).not.toEqual([]));
+      expect(new Set(api.callsOf('output').map(({ pid }) => pid))).toEqual(new Set([8]));
+    },
+  );
 
   it('counts the seconds while a program loads, and then shows its end', async () => {
     const loaded = Promise.withResolvers<object>();

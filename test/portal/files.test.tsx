@@ -57,6 +57,17 @@ async function choose(name, action) {
 
 afterEach(() => jest.restoreAllMocks());
 
+it('a folder of 9,000 files is shown in pages, and its search does not follow into another folder', async () => {
+  const many = Array.from({ length: 9_000 }, (_, at) => entry(`/home/ana/run${at}`, 'directory', 0o755));
+  await showFiles('/home/ana', {
+    files: ({ path }) => (path === '/home/ana' ? many : [entry(`${path}/result`, 'file', 0o644)]),
+  });
+  await screen.findByText('1–50 of 9,000');
+  await fill(screen.getByRole('searchbox'), 'run8999');
+  await press('run8999');
+  expect(await screen.findByText('result')).toBeTruthy();
+});
+
 it.each([
   ['personal', '/home/ana'],
   ['site', '/home/agarcia'],

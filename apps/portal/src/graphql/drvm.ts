@@ -149,6 +149,7 @@ export const EndedProcessesQuery = graphql(`
     endedProcesses(drvm: $drvm) {
       pid
       command
+      account
     }
   }
 `);

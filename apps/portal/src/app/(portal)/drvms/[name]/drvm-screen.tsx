@@ -98,7 +98,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   // The program shown by default stays when it ends; only another choice replaces its output.
   const firstProgram = known.find((process) => isProgram(process) && isOwn(process));
   if (chosenPid === null && firstProgram) setChosenPid(firstProgram.pid);
-  const shownPid = chosenPid ?? (page && ended[0]?.pid) ?? null;
+  const shownPid = chosenPid ?? (page && ended.find(isOwn)?.pid) ?? null;
   const shownCommand = [...known, ...ended].find((process) => process.pid === shownPid)?.command ?? '';
   const migrate = (pid: number, to: string | null) =>
     setMigrating({ processes: known.filter((process) => process.pid === pid).slice(0, 1), to });

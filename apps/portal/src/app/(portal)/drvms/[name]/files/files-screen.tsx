@@ -13,7 +13,7 @@ import { ActionButton, TextButton } from '@/parts/buttons';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { jobHref } from '@/parts/links';
-import { ListTable } from '@/parts/list-table';
+import { WORDS } from '@/parts/lists/use-list';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
@@ -23,7 +23,8 @@ import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { type Drvm, FoundDrvm } from '../found-drvm';
 import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
 import { archiveOf, contentOf, download, downloadFolder, remove } from './file-requests';
-import { type FileAction, FileRow } from './file-row';
+import type { FileAction } from './file-row';
+import { FileTable } from './file-table';
 import classes from './files.module.css';
 import { type Entry, shownEntries } from './listing';
 import { nameOf, stepsTo } from './paths';
@@ -79,9 +80,11 @@ function Files({
   const { id: drvm, name, tenant: department, accounts } = found;
   const isStopped = found.state === 'stopped';
   const t = useTranslations('files');
-  const { written, choose } = useAddress();
+  const address = useAddress();
+  // A search belongs to one folder.
+  const choose = (to: { path: string | null }): void => address.choose({ ...to, [WORDS]: null });
   const home = useHome(found);
-  const folder = written('path') ?? home ?? root;
+  const folder = address.written('path') ?? home ?? root;
   const {
     data: listed,
     error,
@@ -113,7 +116,6 @@ function Files({
   const here = isDescribing ? undefined : described?.file;
   const mayChange = mayUse && !here?.isReadOnly;
   const files = shownEntries(data?.files ?? []);
-  const hasOwners = files.some(({ owner }) => owner);
 
   const whyReadOnly = ({ isReadOnly, isOwn, owner }: Access): string | undefined =>
     isReadOnly
@@ -284,23 +286,14 @@ function Files({
         ) : files.length === 0 ? (
           <Empty title={t('none')} hint={mayChange ? t('noneHint') : ''} />
         ) : (
-          <ListTable
-            label={t('files')}
-            heads={[t('name'), t('size'), t('changed'), hasOwners ? t('owner') : null, t('permissions'), '']}
-            hasHover
-          >
-            {files.map((file) => (
-              <FileRow
-                key={file.path}
-                drvm={drvm}
-                file={file}
-                hasOwners={hasOwners}
-                offers={offersOf(file)}
-                onOpen={() => open(file)}
-                onAction={(action) => act(file, action)}
-              />
-            ))}
-          </ListTable>
+          <FileTable
+            key={folder}
+            drvm={drvm}
+            files={files}
+            offersOf={offersOf}
+            onOpen={open}
+            onAction={act}
+          />
         )}
       </div>
       {asked?.about === 'folder' && <NameDialog drvm={drvm} folder={folder} onClose={close} onDone={done} />}
