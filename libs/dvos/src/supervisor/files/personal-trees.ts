@@ -21,6 +21,10 @@ import { conflict, requireWritable, withContents } from './tree-batches.js';
 
 /** Its path is absolute. */
 type Entry = TreeEntry & UploadTarget;
+type Work = () => Promise<void>;
+
+/** A turn changes the ids of every thread twice, which takes longer than writing a small file. */
+const ENTRIES_PER_TURN = 32;
 
 /** @throws DrvsError whose detail `denied` lists the entries that the person may not write */
 export async function writePersonalTree(
@@ -32,30 +36,44 @@ export async function writePersonalTree(
   const pairs = withContents(entries, body);
   const created = new Set<string>();
   const denied = new Map<string, DrvsError>();
+  const noteDenial =
+    (path: string, entry: Entry) =>
+    (cause: unknown): undefined => {
+      const error = explain(cause, entry.path);
+      if (error.details?.reason !== PERMISSION_DENIED) throw error;
+      denied.set(path, error);
+    };
   await uploads.holding(async (held) => {
     const stack = await uploads.turn(async () => {
       const found = held.use(await Lookup.of(uploads.home, root, 'write', { follow: true }));
       return held.use(new DirectoryStack(held.use(await found.directory.enter(found.name, 'as-is'))));
     });
-    for (const [{ path, ...rest }, content] of pairs) {
-      if ([...denied.keys()].some((above) => `${path}/`.startsWith(`${above}/`))) continue;
-      const entry = { ...rest, modes, path: `${root.replace(/\/+$/, '')}/${path}` };
-      try {
-        const isWritten = await uploads.turn(async () => {
-          // An exact mode or a default ACL can make a directory read-only before it has its contents.
-          const access = modes === 'exact' || created.has(posix.dirname(path)) ? 'write' : 'as-is';
-          const directory = await stack.moveTo(path.split('/').slice(0, -1), access);
-          if (modes === 'copy' && entry.kind === 'directory' && !(await directory.stat(posix.basename(path))))
-            created.add(path);
-          return writeEntry(uploads, directory, entry, content);
-        });
-        if (!isWritten) await replaceContent(uploads, entry, content!);
-      } catch (cause) {
-        const error = explain(cause, entry.path);
-        if (error.details?.reason !== PERMISSION_DENIED) throw error;
-        denied.set(path, error);
+    /** @returns the rest of the entry's work, if that takes turns of its own */
+    const write = async (
+      path: string,
+      entry: Entry,
+      content: Uint8Array | null,
+    ): Promise<Work | undefined> => {
+      // An exact mode or a default ACL can make a directory read-only before it has its contents.
+      const access = modes === 'exact' || created.has(posix.dirname(path)) ? 'write' : 'as-is';
+      const directory = await stack.moveTo(path.split('/').slice(0, -1), access);
+      if (modes === 'copy' && entry.kind === 'directory' && !(await directory.stat(posix.basename(path))))
+        created.add(path);
+      if (await writeEntry(uploads, directory, entry, content)) return undefined;
+      return () => replaceContent(uploads, entry, content!).catch(noteDenial(path, entry));
+    };
+    const waiting = [...pairs];
+    const writeSome = async (): Promise<Work | undefined> => {
+      for (let count = 0; count < ENTRIES_PER_TURN && waiting.length > 0; count++) {
+        const [{ path, ...fields }, content] = waiting.shift()!;
+        if ([...denied.keys()].some((above) => `${path}/`.startsWith(`${above}/`))) continue;
+        const entry = { ...fields, modes, path: `${root.replace(/\/+$/, '')}/${path}` };
+        const rest = await write(path, entry, content).catch(noteDenial(path, entry));
+        if (rest) return rest;
       }
-    }
+      return undefined;
+    };
+    while (waiting.length > 0) await (await uploads.turn(writeSome))?.();
   });
   const [first] = denied.values();
   if (first === undefined) return;
