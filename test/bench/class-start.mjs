@@ -31,7 +31,12 @@ const send = ({ host, port }, method, path, headers) =>
   request({ host: '127.0.0.1', port, method, path, headers: { host, ...headers } }).end();
 
 async function untilKernelIsIdle(url, cookie = '') {
-  const headers = { cookie: `${cookie}; _xsrf=${XSRF}`, 'x-xsrftoken': XSRF, origin: url.origin, host: url.host };
+  const headers = {
+    cookie: `${cookie}; _xsrf=${XSRF}`,
+    'x-xsrftoken': XSRF,
+    origin: url.origin,
+    host: url.host,
+  };
   const call = async (method, path) => {
     const [response] = await once(send(url, method, path, headers), 'response');
     const body = await text(response);

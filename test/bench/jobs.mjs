@@ -23,7 +23,13 @@ const queueOf = (jobs) => `began=$(now)
   echo $(($(now) - began)); scancel --me; settle`;
 
 const numbersIn = (text) => String(text).trim().split('\n').map(Number);
-requirePrograms({ slurmctld: 'slurm-wlm', slurmdbd: 'slurmdbd', munged: 'munge', mariadbd: 'mariadb-server' });
+requirePrograms({
+  slurmctld: 'slurmctld',
+  slurmd: 'slurmd',
+  slurmdbd: 'slurmdbd',
+  sbatch: 'slurm-client',
+  mariadbd: 'mariadb-server',
+});
 const report = new Report();
 const stack = await startStack(1);
 const ours = async (script) => numbersIn(await stack.drvs('run', 'lab', 'bash', '-c', `${NOW}; ${script}`));

@@ -26,7 +26,10 @@ const restic = 'RESTIC_PASSWORD=benchmark restic --no-cache --quiet --repo alone
 const dataOf = async (drvm) =>
   join(stack.folder, 'data/pool/drvms', (await stack.rest('GET', `/drvms/${drvm}`)).id, 'home/data');
 try {
-  await stack.rest('PUT', '/backups/repository', { location: join(stack.folder, 'ours'), password: 'benchmark' });
+  await stack.rest('PUT', '/backups/repository', {
+    location: join(stack.folder, 'ours'),
+    password: 'benchmark',
+  });
   await seconds(`drvs tenant create bench
     drvs drvm create lab --tenant bench --dvos linux --accounts shared --cpu 1 --memory 512Mi --disk 1Gi`);
   await stack.drvs('run', 'lab', 'python3', '-c', FILL);
@@ -43,9 +46,24 @@ try {
   }
   const rates = (times) => times.map((time) => FILES / time);
   const row = { unit: 'files/s', peer: 'restic alone', peers: rates(peers) };
-  report.add({ ...row, name: 'a first backup of 50,000 files', ours: rates([first[0]]), peers: rates([first[1]]) });
-  report.add({ ...row, name: 'a restore of 50,000 files, as a new DRVM', ours: rates(asNew), wanted: { least: 0.7 } });
-  report.add({ ...row, name: 'a restore of 50,000 files, in place', ours: rates(inPlace), wanted: { least: 0.7 } });
+  report.add({
+    ...row,
+    name: 'a first backup of 50,000 files',
+    ours: rates([first[0]]),
+    peers: rates([first[1]]),
+  });
+  report.add({
+    ...row,
+    name: 'a restore of 50,000 files, as a new DRVM',
+    ours: rates(asNew),
+    wanted: { least: 0.7 },
+  });
+  report.add({
+    ...row,
+    name: 'a restore of 50,000 files, in place',
+    ours: rates(inPlace),
+    wanted: { least: 0.7 },
+  });
 } finally {
   await stack.stop();
 }

@@ -12,7 +12,12 @@ const pageOf = (first, second) =>
   `# Performance\n\n${tableOf(...first)}\n\nA method.\n\n${tableOf(...second)}\n`;
 const PAGE = pageOf(
   ['a copy;`ssh`;1 MiB/s;OpenSSH: 9 MiB/s;0.1;'],
-  ['a copy;`ssh`;1 MiB/s;ssh2: 9 MiB/s;0.1;', 'gone;`ssh/old`;1 s;;;', 'a \\| b;`ssh`;;;;', 'cat \\| wc;`pipeline`;2 s;;;'],
+  [
+    'a copy;`ssh`;1 MiB/s;ssh2: 9 MiB/s;0.1;',
+    'gone;`ssh/old`;1 s;;;',
+    'a \\| b;`ssh`;;;;',
+    'cat \\| wc;`pipeline`;2 s;;;',
+  ],
 );
 const copy = { name: 'a copy', unit: 'MiB/s', ours: [50, 60, 40] };
 

@@ -65,9 +65,7 @@ export function withFigures(page, benchmark, rows) {
     if (String(head) !== String(COLUMNS))
       throw new Error(`the table with ${benchmark} needs the columns ${COLUMNS.join(', ')}`);
     const updated = body.flatMap((cells) =>
-      own.includes(cells)
-        ? [fresh.get(keyOf(cells))].filter(Boolean)
-        : [cells],
+      own.includes(cells) ? [fresh.get(keyOf(cells))].filter(Boolean) : [cells],
     );
     return `${markdownTable([head, ...updated])}\n`;
   });

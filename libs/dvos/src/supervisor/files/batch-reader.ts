@@ -62,7 +62,9 @@ export class BatchReader implements AsyncDisposable {
 
   /** Follows no link. The result ends with the first directory. */
   async stat(parent: Directory, names: readonly string[]): Promise<(BigIntStats | null)[]> {
-    const found = await this.#thread.call<(BigIntStats | null)[]>({ stat: names.map((name) => parent.pathOf(name)) });
+    const found = await this.#thread.call<(BigIntStats | null)[]>({
+      stat: names.map((name) => parent.pathOf(name)),
+    });
     return found.map((stats) => stats && withMethods(stats, parent));
   }
 

@@ -175,7 +175,9 @@ export class HomeImport {
 
   #ownerOf({ uid, gid }: ArchiveEntry): [uid: number, gid: number] | undefined {
     const { owners } = this;
-    return owners.firstUid === undefined ? undefined : [restoredUidOf(owners, uid), restoredGidOf(owners, gid)];
+    return owners.firstUid === undefined
+      ? undefined
+      : [restoredUidOf(owners, uid), restoredGidOf(owners, gid)];
   }
 
   #count(bytes: number): void {

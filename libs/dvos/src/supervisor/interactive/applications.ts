@@ -251,7 +251,7 @@ export class Applications {
     const { signal, spec } = this.deps;
     const hint = msg`See its output: \`drvs logs ${spec().drvmName} ${task.pid}\`.`;
     await task.changes.until(() => !task.record.queued || task.state === 'ended', signal);
-    for (let waitedMs = 0; !(await isListening(task, port)); ) {
+    for (let waitedMs = 0; !(await isListening(task, port));) {
       signal.throwIfAborted();
       const { ending } = task.record;
       if (ending) {
