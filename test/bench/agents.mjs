@@ -122,7 +122,7 @@ try {
       peers: small.map(of),
       wanted,
     });
-  add(`idle CPU of API and PostgreSQL per node, at ${LARGE.nodes} nodes`, total, { most: 1.3 });
+  add(`idle CPU of API and PostgreSQL per node, at ${LARGE.nodes} nodes`, total, { most: 0.9 });
   add('the API alone', (round) => round.api);
   add('PostgreSQL alone', (round) => round.postgres);
   const added = median(large.map(total)) * LARGE.nodes - median(small.map(total)) * SMALL.nodes;

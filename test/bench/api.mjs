@@ -174,7 +174,7 @@ try {
       name: 'a page of 50 nodes, 50 callers, p99',
       unit: 'ms',
       ours,
-      wanted: { most: 100 },
+      wanted: { most: 50 },
     });
     report.add({ name: 'pages of 50 nodes', unit: 'requests/s', ours: rates });
   }

@@ -167,7 +167,7 @@ try {
     ours: rates(ours),
     peer: 'restic alone',
     peers: rates(alone),
-    wanted: { least: 0.6 },
+    wanted: { least: 0.7 },
   });
   report.add({
     name: 'peak memory of API, restic, agent and container',

@@ -98,7 +98,7 @@ try {
     ours,
     peer: 'a tenth of the jobs',
     peers,
-    wanted: { most: 1.5 },
+    wanted: { most: 1.3 },
   });
 } finally {
   for (const stop of stops) await stop();

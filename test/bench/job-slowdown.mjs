@@ -63,6 +63,6 @@ report.add({
   ours: SEEDS.map((seed) => slowdownOf(seed)),
   peer: 'EASY backfill',
   peers: SEEDS.map((seed) => slowdownOf(seed, easyBackfill)),
-  wanted: { most: 0.9 },
+  wanted: { most: 0.65 },
 });
 report.end();

@@ -51,7 +51,7 @@ async function compareFile(name, target, home) {
     ours,
     peer: 'a TLS relay',
     peers,
-    wanted: { least: 0.6 },
+    wanted: { least: 0.7 },
   });
 }
 
@@ -71,7 +71,7 @@ async function compareTree(home) {
     ours,
     peer: 'rsync',
     peers,
-    wanted: { most: 1.2 },
+    wanted: { most: 0.7 },
   });
 }
 

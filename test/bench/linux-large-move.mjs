@@ -37,7 +37,7 @@ try {
     name: 'extra memory of both nodes during a large move',
     unit: 'of the task',
     ours: [(peak - before - MIB) / MIB],
-    wanted: { most: 0.25 },
+    wanted: { most: 0.08 },
   });
   await seconds('drvs kill lab $(cat pid) SIGKILL');
 } finally {

@@ -82,7 +82,7 @@ try {
       ours,
       peer: 'runc and a TLS copy',
       peers,
-      wanted: { most: mib >= 1024 ? 0.8 : 1.2 },
+      wanted: { most: mib >= 1024 ? 0.6 : 1 },
     });
     const peak = Math.max(...nodes.map((node) => peakMiB(node, id)));
     report.add({

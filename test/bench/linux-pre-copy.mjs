@@ -78,6 +78,6 @@ report.add({
   ours,
   peer: 'runc and a TLS copy',
   peers,
-  wanted: { most: 0.5 },
+  wanted: { most: 0.4 },
 });
 report.end();

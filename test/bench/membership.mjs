@@ -50,7 +50,7 @@ async function measureMembership(report) {
     name: `${name}: until all know of a failure`,
     unit: 's',
     ours: many.seconds,
-    wanted: { most: 15 },
+    wanted: { most: 9 },
   });
   report.add({
     name: `${name}: false reports of a failure`,

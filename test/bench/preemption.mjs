@@ -147,7 +147,7 @@ const report = new Report();
 const months = SEEDS.map(arrivalsOf);
 const peers = months.map((arrivals) => simulate(arrivals, 'pooled'));
 for (const [mode, name, wanted] of [
-  ['saves', 'work done in a simulated month with preemptible jobs', { least: 0.9 }],
+  ['saves', 'work done in a simulated month with preemptible jobs', { least: 0.97 }],
   ['kills', 'the same if a recall killed them'],
   ['fixed', 'the same with fixed partitions'],
 ]) {

@@ -161,7 +161,7 @@ report.add({
   ...row,
   name: 'idle before weekly reservations in a simulated month',
   ours: ours.map(({ idle }) => idle),
-  wanted: { most: 0.3 },
+  wanted: { most: 0.2 },
 });
 report.add({ ...row, name: 'the same if no job is moved to make room', ours: idleOf({ canSave: true }) });
 report.add({

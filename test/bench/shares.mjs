@@ -14,7 +14,7 @@ report.add({
   name: 'a busy department’s delivered share, off its set share',
   unit: '%',
   ours: months.map(errorOf),
-  wanted: { most: 5 },
+  wanted: { most: 1 },
 });
 report.add({
   name: 'CPU time used in that month',

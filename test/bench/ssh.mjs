@@ -41,7 +41,7 @@ async function compareCopies(name, measure) {
       all.push(await measure(host, host === 'drvs' ? '/home/copy' : file('copy')));
   const row = { name, unit: 'MiB/s', ours: rates.drvs };
   report.add({ ...row, peer: 'bare ssh2', peers: rates.ssh2, wanted: { least: 0.6 } });
-  report.add({ ...row, peer: 'OpenSSH', peers: rates.openssh, wanted: { least: 0.5 } });
+  report.add({ ...row, peer: 'OpenSSH', peers: rates.openssh, wanted: { least: 0.7 } });
 }
 
 async function p99OfReads() {
@@ -110,7 +110,7 @@ try {
     `the first command, which starts the login task: ${Math.round(1_000 * (await seconds('ssh -F config drvs true')))} ms`,
   );
   await compare(
-    { name: 'an SSH command', unit: 'ms', wanted: { most: 2 } },
+    { name: 'an SSH command', unit: 'ms', wanted: { most: 0.2 } },
     15,
     async (host) => 1_000 * (await seconds(`ssh -F config ${host} true`)),
   );

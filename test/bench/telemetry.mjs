@@ -62,7 +62,7 @@ try {
     name: `API's CPU for ${NODES} heartbeats a second`,
     unit: 'cores',
     ours: cores,
-    wanted: { most: 0.5 },
+    wanted: { most: 0.3 },
   });
   const { rows: late } = await client.query(
     `SELECT extract(epoch FROM now() - min(last_seen_at))::float8 AS seconds FROM node`,
