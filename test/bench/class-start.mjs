@@ -16,10 +16,13 @@ const { ltiBrowser } = await source('test/support/lti-platform.ts');
 
 const STUDENTS = 30;
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
+const MAX_KERNEL_MS = 180_000;
 /** As the portal. */
 const ASK_AGAIN_MS = 500;
 /** Jupyter accepts any token that the cookie repeats. */
 const XSRF = 'aa';
+/** Servers on one host may give their kernels the same TCP port, and one of those then dies. */
+const UNIX_SOCKETS = ['--KernelManager.transport=ipc', '--KernelManager.ip=kernel'];
 const ids = Array.from({ length: STUDENTS }, (_, at) => `s${at}`);
 requirePrograms({ micromamba: 'micromamba' });
 const report = new Report();
@@ -48,12 +51,19 @@ async function untilKernelIsIdle(url, cookie = '') {
   const channel = new WebSocket(`ws://127.0.0.1:${url.port}${kernel}/channels`, { headers });
   const idle = Promise.withResolvers();
   channel.onerror = ({ error }) => idle.reject(error);
+  const timeout = setTimeout(
+    () => idle.reject(new Error(`no kernel responds at ${url.host}`)),
+    MAX_KERNEL_MS,
+  );
   channel.onmessage = ({ data }) => JSON.parse(data).content.execution_state === 'idle' && idle.resolve();
   channel.onopen = () => {
     const header = { msg_id: '1', msg_type: 'kernel_info_request', session: '1', version: '5.3' };
     channel.send(JSON.stringify({ channel: 'shell', header, parent_header: {}, metadata: {}, content: {} }));
   };
-  await idle.promise.finally(() => channel.close());
+  await idle.promise.finally(() => {
+    clearTimeout(timeout);
+    channel.close();
+  });
 }
 
 async function click(id) {
@@ -93,7 +103,7 @@ try {
   // These install JupyterLab in the pool, and write the peer's bytecode.
   await click(ids[0]);
   {
-    await using server = await startBare(prefix);
+    await using server = await startBare(prefix, ...UNIX_SOCKETS);
     await untilKernelIsIdle(server.url);
   }
   const [ours, peers] = [[], []];
@@ -102,7 +112,9 @@ try {
     {
       await using servers = new AsyncDisposableStack();
       peers.push(
-        await secondsForAll(async () => untilKernelIsIdle(servers.use(await startBare(prefix)).url)),
+        await secondsForAll(async () =>
+          untilKernelIsIdle(servers.use(await startBare(prefix, ...UNIX_SOCKETS)).url),
+        ),
       );
     }
     ours.push(await secondsForAll(click));

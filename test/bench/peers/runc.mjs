@@ -2,7 +2,16 @@
 // `runc restore`, on /dev/shm.
 import { fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { source } from '../support/source.mjs';
@@ -16,17 +25,19 @@ const { program } = await source('libs/dvos/src/host/programs.ts');
 const PEER_UID = 0x0f00_0000;
 const CRIU_OPTIONS = ['--tcp-established', '--file-locks', '--manage-cgroups-mode', 'ignore', '--image-path'];
 
+function makeOpenFolder(path) {
+  mkdirSync(path);
+  chmodSync(path, 0o777);
+}
+
 const ask = async (child, message) => child.send(message) && (await once(child, 'message'))[0];
 
 /** @param lanes how many containers can move at once */
 export async function startRunc(lanes = 1) {
   const [folder, images] = ['/run', '/dev/shm'].map((parent) => mkdtempSync(join(parent, 'drvs-bench-')));
-  const [root, home] = [join(folder, 'root'), join(folder, 'home')];
-  for (const path of [folder, root, home]) {
-    mkdirSync(path, { recursive: true });
-    chmodSync(path, path === folder ? 0o711 : 0o777);
-  }
-  for (const name of ['bin', 'lib', 'lib64']) symlinkSync(`usr/${name}`, join(root, name));
+  chmodSync(folder, 0o711);
+  const home = join(folder, 'home');
+  makeOpenFolder(home);
   writeFileSync(join(folder, 'criu.conf'), 'network-lock skip\n');
   const env = {
     PATH: `${dirname(await fetchCriu())}:${process.env.PATH}`,
@@ -34,9 +45,13 @@ export async function startRunc(lanes = 1) {
   };
   const path = await program('runc');
   async function runc(...args) {
-    const child = spawn(path, ['--root', join(folder, 'state'), ...args], { env, stdio: 'ignore' });
+    const log = join(folder, `${args.at(-1)}.log`);
+    const child = spawn(path, ['--root', join(folder, 'state'), '--log', log, ...args], {
+      env,
+      stdio: 'ignore',
+    });
     const [code] = await once(child, 'exit');
-    if (code !== 0) throw new Error(`runc ${args.join(' ')} ended with ${code}`);
+    if (code !== 0) throw new Error(`runc ${args[0]} failed: ${readFileSync(log, 'utf8')}`);
   }
 
   const { key, certificate } = await (await makeAuthority()).issue('peer');
@@ -51,6 +66,13 @@ export async function startRunc(lanes = 1) {
     home,
     /** Replaces the container of that name. */
     async start(name, args) {
+      // A restore mounts on its root for a moment, which would fail another restore with the same root.
+      const root = join(folder, `root-${name}`);
+      if (names.has(name)) await runc('delete', '--force', name);
+      else {
+        makeOpenFolder(root);
+        for (const link of ['bin', 'lib', 'lib64']) symlinkSync(`usr/${link}`, join(root, link));
+      }
       const binds = [
         { source: '/usr', destination: '/usr' },
         { source: home, destination: '/home', isWritable: true },
@@ -63,7 +85,6 @@ export async function startRunc(lanes = 1) {
       });
       mkdirSync(bundleOf(name), { recursive: true });
       writeFileSync(join(bundleOf(name), 'config.json'), JSON.stringify(config));
-      if (names.has(name)) await runc('delete', '--force', name);
       names.add(name);
       await runc('run', '--detach', '--bundle', bundleOf(name), name);
     },

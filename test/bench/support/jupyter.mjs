@@ -55,17 +55,21 @@ export async function installBare(stack) {
 }
 
 /** Starts it in an empty home, and resolves when it listens. */
-export async function startBare(prefix) {
+export async function startBare(prefix, ...more) {
   const home = mkdtempSync(`${prefix}-home-`);
   const url = new URL(`http://127.0.0.1:${await freePort()}`);
   const options = APPLICATIONS.jupyterlab.argv
     .slice(1)
     .map((each) => each.replace(/^--port=.*/, `--port=${url.port}`));
-  const server = spawn(join(prefix, 'bin/python'), ['-m', 'jupyterlab', '--allow-root', ...options], {
-    cwd: home,
-    env: { HOME: home, PATH: `${prefix}/bin:/usr/bin:/bin` },
-    stdio: 'ignore',
-  });
+  const server = spawn(
+    join(prefix, 'bin/python'),
+    ['-m', 'jupyterlab', '--allow-root', ...options, ...more],
+    {
+      cwd: home,
+      env: { HOME: home, PATH: `${prefix}/bin:/usr/bin:/bin` },
+      stdio: 'ignore',
+    },
+  );
   await eventually('it listens', () => fetch(`${url}api`), MAX_START_MS);
   return { url, [Symbol.asyncDispose]: async () => server.kill() && (await once(server, 'exit')) };
 }
