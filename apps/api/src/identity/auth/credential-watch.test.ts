@@ -9,7 +9,7 @@ test('many credentials take turns at the check of their access, and all are auth
   let access = 'use';
   const tx = { $queryRaw: async () => [{ id: 'lab', access }] };
   const authenticate = jest.fn(async ({ admitted }) => admitted);
-  const watch = new CredentialWatch({ authenticate }, { as: (_actor, work) => work(tx) });
+  const watch = new CredentialWatch({ authenticate }, { read: tx.$queryRaw });
   const ended = new Set();
   for (let tokenId = 0; tokenId < 120; tokenId++) {
     const admitted = { actor: { role: 'member', tokenId } };
