@@ -31,8 +31,9 @@ const report = new Report();
 const nodes = ['node1', 'node2'];
 const stack = await startStack(2);
 const drvs = (line, ...more) => stack.drvs(...line.split(' '), ...more);
-const peer = await startRunc(LANES);
+let peer;
 try {
+  peer = await startRunc(LANES);
   await drvs('tenant create bench');
   for (const node of nodes) await drvs(`node inventory ${node} set cpu.ratio=${JOBS}`);
   const size = `--cpu ${2 * JOBS} --memory 10Gi --nodes ${nodes}`;
@@ -68,7 +69,7 @@ try {
     wanted: { most: 1 },
   });
 } finally {
-  await peer.stop();
+  await peer?.stop();
   await stack.stop();
 }
 report.end();

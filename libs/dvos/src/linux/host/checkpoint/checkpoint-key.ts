@@ -16,6 +16,8 @@ cat checkpoint.key`;
 
 export class CheckpointKey {
   #key: string | undefined;
+  /** Shared by the requests that arrive during it, as when a drain checks all tasks. */
+  #reading: Promise<string> | undefined;
 
   constructor(private readonly host: CheckpointHost) {}
 
@@ -27,6 +29,13 @@ export class CheckpointKey {
 
   async read(): Promise<string> {
     if (this.#key !== undefined) return this.#key;
+    this.#reading ??= this.#readFromPool().finally(() => {
+      this.#reading = undefined;
+    });
+    return this.#reading;
+  }
+
+  async #readFromPool(): Promise<string> {
     const { poolFolder } = this.host;
     const { output, error } = await unlessHung(poolFolder, runOnPool(READ_KEY, poolFolder));
     if (!/^[0-9a-f]{64}$/.test(output)) {

@@ -150,9 +150,17 @@ export async function hiddenLockObstacle(
   );
 }
 
+/**
+ * Reading a table walks the hash table of the whole host, which takes milliseconds, so one without sockets in use is skipped.
+ * A closed socket is in use until it has delivered its data and its end.
+ */
 export async function tcpTableOf(pid: number): Promise<string> {
+  const read = (name: string): Promise<string> =>
+    readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '');
   const tables = await Promise.all(
-    ['tcp', 'tcp6'].map((name) => readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '')),
+    ['', '6'].map(async (family) =>
+      /^TCP6?: inuse 0\b/m.test(await read(`sockstat${family}`)) ? '' : read(`tcp${family}`),
+    ),
   );
   return tables.join('\n');
 }
