@@ -122,6 +122,9 @@ export class FileCalls {
   #call(operation: string, file: Pick<Inode, 'path'>, ...args: string[]): Promise<Buffer> {
     if (this.#isClosed) return Promise.reject(systemError('EIO'));
     const id = ++this.#lastId;
+    // A backup asks about many files at once, and each write would wake the program.
+    this.requests.cork();
+    process.nextTick(() => this.requests.uncork());
     this.requests.write(`${[id, operation, pathOf(file), ...args].join(' ')}\n`);
     return new Promise((resolve, reject) => {
       const settle = (errno: number, hex: string): void => {

@@ -7,8 +7,8 @@ import { peerOver } from '../files/offline-files.js';
 import { hostProgramFolder } from './init-program.js';
 
 const IDLE_AFTER_FILES_MS = 60_000;
-/** Each change of ids interrupts every thread, so the server has few. */
-const NODE_FLAGS = ['--v8-pool-size=1'];
+/** Each change of ids interrupts every thread, so the server has few. These heap sizes free a file's pieces without full garbage collections. */
+const NODE_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=1'];
 /** glibc then reuses the memory of a file's pieces, and does not map it again for each. */
 const MALLOC = { MALLOC_MMAP_THRESHOLD_: '4000000', MALLOC_TRIM_THRESHOLD_: '64000000' };
 
