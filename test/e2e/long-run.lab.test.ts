@@ -1,12 +1,12 @@
 // The busy site under seeded actions and faults. LONG_RUN_SEED and LONG_RUN_MINUTES choose the run.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from '@jest/globals';
+import { afterAll, expect, test } from '@jest/globals';
 import { SeededRandom } from '../../libs/drvmm-core/src/simulation/seeded-random.js';
-import { signalTask, startLinuxStack } from '../support/linux-stack.js';
-import { freePort } from '../support/ports.js';
+import { signalTask } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { untilHolds } from '../support/stack.js';
 import {
+  addColleagues,
   closeSessions,
   expectResults,
   expectSessions,
@@ -15,18 +15,32 @@ import {
   setUpBusySite,
 } from './busy-site/site.js';
 import { rest, SLOW_MS, stack } from './interactive/site.js';
-import { addLender, FAULTS, ROUTINE, saves } from './long-run/administrator.js';
+import {
+  addLender,
+  addPartitions,
+  FAULTS,
+  ROUTINE,
+  removeHostFiles,
+  saves,
+  startSite,
+} from './long-run/administrator.js';
 import { backUp, backups, expectRestored } from './long-run/backups.js';
 import { allocations, expectSoundLedger } from './long-run/ledger.js';
 import { growthOf, measureLevels } from './long-run/levels.js';
 import { expectExplainedRuns, Person, totals } from './long-run/people.js';
+import { removeService, startService, visitService, visits } from './long-run/service.js';
 import { drvs } from './people/lab.js';
 
 const SEED = Number(process.env.LONG_RUN_SEED ?? 1);
 const RUN_MS = Number(process.env.LONG_RUN_MINUTES ?? 60) * 60_000;
 /** The last shift has no faults, because a restart would hide a leak. */
 const SHIFTS = 4;
-const PAUSE_MS = { person: [2_000, 15_000], administrator: [2_000, 15_000], backup: [20_000, 90_000] };
+const PAUSE_MS = {
+  person: [2_000, 15_000],
+  administrator: [2_000, 15_000],
+  backup: [20_000, 90_000],
+  visitor: 1_000,
+};
 const ACTIONS = { ...ROUTINE, ...FAULTS };
 
 const random = new SeededRandom(SEED);
@@ -39,7 +53,8 @@ const done = {};
 const say = (text) =>
   process.stderr.write(`${new Date().toISOString().slice(11, 19)} long run ${SEED}: ${text}\n`);
 
-const figures = (levels) => JSON.stringify({ ...done, backups: backups.length, saves, ...totals, ...levels });
+const figures = (levels) =>
+  JSON.stringify({ ...done, backups: backups.length, saves, visits, ...totals, ...levels });
 
 /** Repeats an action until the shift ends. A failure ends the shift. */
 async function repeat(shift, action, pauseMs) {
@@ -75,6 +90,7 @@ async function workShift(actions: Iterator<string>) {
       () => backUp(people),
       () => backupRandom.between(...PAUSE_MS.backup),
     ),
+    repeat(shift, visitService, () => PAUSE_MS.visitor),
     ...people.map((person) =>
       repeat(
         shift,
@@ -83,6 +99,7 @@ async function workShift(actions: Iterator<string>) {
       ),
     ),
   ]);
+  await removeService();
   await expectResults(expectExplainedRuns);
   for (const person of people) await person.expectNothingLost();
   await drvs('backup verify lab');
@@ -94,6 +111,12 @@ async function workShift(actions: Iterator<string>) {
   await untilHolds('the site is empty', async () =>
     expect(await stack.list('drvms/lab/processes')).toEqual([]),
   );
+}
+
+async function prepare() {
+  await addColleagues();
+  await addPartitions();
+  await startService();
 }
 
 function* drawFrom(actions, durationMs) {
@@ -109,8 +132,8 @@ describeAsRoot('A full, busy site', () => {
     'restic',
     'machines',
   )(`with the actions and faults of seed ${SEED}`, () => {
-    // The gateway must return on the same port.
-    setUpBusySite({ start: async () => startLinuxStack(2, { DRVS_SSH_PORT: String(await freePort()) }) });
+    setUpBusySite({ start: startSite, prepare });
+    afterAll(removeHostFiles);
     test(
       'loses nothing that it acknowledged, explains each restart of a job, and leaks nothing',
       async () => {
@@ -124,6 +147,7 @@ describeAsRoot('A full, busy site', () => {
 
         const lastBackups = [];
         for (let shift = 1; shift <= SHIFTS; shift++) {
+          await startService();
           await occupy();
           await workShift(drawFrom(shift < SHIFTS ? ACTIONS : ROUTINE, RUN_MS / SHIFTS));
           lastBackups.push(backups.at(-1));

@@ -43,7 +43,7 @@ async function untilRunning(user, id) {
   ]);
 }
 
-async function addColleagues() {
+export async function addColleagues() {
   for (const name of ['carla', 'dario', 'eva']) await addPerson(name);
 }
 

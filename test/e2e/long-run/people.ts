@@ -14,6 +14,9 @@ const REQUEUE_NOTE = /^slurmstepd: error: .* DUE TO JOB REQUEUE \*\*\* \((.+)\)\
 /** The record holds the last reason alone, so a later save replaces that of a loss. */
 const REASON_IN_RECORD = /node lost|its node or the DRVM was stopped|it was saved/;
 
+/** The nodes of each partition. The first is the default. */
+export const PARTITIONS = { all: ['node1', 'node2'], first: ['node1'], second: ['node2'] };
+
 export const totals = { jobs: 0, restarts: 0, logins: 0, uploads: 0, bytes: 0, unacknowledged: 0 };
 
 /**
@@ -50,7 +53,7 @@ const scriptOf = (name, seconds) =>
 
 export class Person {
   #count = 0;
-  /** Acknowledged, with what each must print. */
+  /** Acknowledged, with what each must print and the nodes that it may use. */
   #jobs = new Map();
   #unfinished = new Set();
   #digests = [];
@@ -65,21 +68,19 @@ export class Person {
     return this.random.pick([this.#submit, this.#logIn, this.#upload]).call(this);
   }
 
-  /** Starts a job on borrowed memory. @returns its number */
-  async borrow(seconds) {
+  /** Submits a job in the default partition, for an action of the administrator. @returns its number */
+  async submitWith(options, seconds) {
     const name = this.#nextName();
-    const id = await submit(
-      this.name,
-      `${this.#optionsOf(name)} --qos=preemptible --mem=250`,
-      scriptOf(name, seconds),
-    );
-    this.#jobs.set(id, `started\n${name} ${seconds}\n`);
+    const id = await submit(this.name, `${this.#optionsOf(name)} ${options}`, scriptOf(name, seconds));
+    this.#jobs.set(id, { output: `started\n${name} ${seconds}\n`, nodes: PARTITIONS.all });
     return id;
   }
 
   async #submit() {
     const [name, seconds, bySsh] = [this.#nextName(), 1 + this.random.below(20), this.random.isLucky(0.5)];
-    const [options, script] = [`${this.#optionsOf(name)} --mem=20 --time=5`, scriptOf(name, seconds)];
+    const partition = this.random.pick(Object.keys(PARTITIONS));
+    const options = `${this.#optionsOf(name)} --partition=${partition} --mem=20 --time=5`;
+    const script = scriptOf(name, seconds);
     let id: number | undefined;
     await this.#attempt('sbatch', async () => {
       for (const other of this.#unfinished)
@@ -97,7 +98,7 @@ export class Person {
     if (id === undefined) return;
     // Outside the attempt, which excuses any error during a fault.
     expect(this.#jobs.has(id)).toBe(false);
-    this.#jobs.set(id, `started\n${name} ${seconds}\n`);
+    this.#jobs.set(id, { output: `started\n${name} ${seconds}\n`, nodes: PARTITIONS[partition] });
     this.#unfinished.add(id);
   }
 
@@ -131,7 +132,10 @@ export class Person {
     );
     for (const [id, expected] of this.#jobs) {
       const job = { ...(await rest('GET', `drvms/lab/jobs/${id}`)), output: await outputOf(this.name, id) };
-      expect(expectExplainedRuns(job)).toBe(expected);
+      expect(expectExplainedRuns(job)).toBe(expected.output);
+      const { moves } = await rest('GET', `drvms/lab/jobs/${id}/report`);
+      const visited = [...job.nodes, ...moves.flatMap(({ from, to }) => [from, to ?? from])];
+      expect([id, visited.filter((node) => !expected.nodes.includes(node))]).toEqual([id, []]);
     }
     await this.expectFiles(this.acknowledgedFiles());
     await run(`ssh lab@drvs 'rm -f run-* slurm-*.out'`, this.name);
