@@ -182,9 +182,9 @@ while not os.path.exists('shared.end'): time.sleep(0.1)`;
     test('a hung pool is reported and refused, while nodes and tasks stay up, and work resumes with it', async () => {
       const isAlive = await site.sleeper('lab', 'node2');
       // Its unread input keeps a file of the pool open in the supervisor.
-      await site.rest('POST', 'drvms/lab/processes', {
-        program: 'sleep',
-        args: ['3600'],
+      const reader = await site.rest('POST', 'drvms/lab/processes', {
+        program: 'sh',
+        args: ['-c', 'until [ -e resumed ]; do sleep 1; done; cmp - second'],
         stdinPath: '/home/second',
       });
       mfs.hang();
@@ -202,7 +202,11 @@ while not os.path.exists('shared.end'): time.sleep(0.1)`;
         mfs.resume();
       }
       await untilRunning();
-      expect([await sh('node2', 'cat thesis'), await isAlive()]).toEqual(['chapter 1\n', true]);
+      expect(await sh('node2', 'cat thesis; touch resumed')).toBe('chapter 1\n');
+      expect(await site.rest('GET', `drvms/lab/processes/${reader.pid}/wait`)).toMatchObject({ exitCode: 0 });
+      const { items } = await site.rest('GET', 'events?order=newest&limit=30');
+      // The events say why a task has ended.
+      expect([await isAlive(), items.map(({ text }) => text)]).toEqual([true, expect.anything()]);
     });
 
     test('a node without the pool, or with another or a copy, takes no tasks and writes nothing there', async () => {

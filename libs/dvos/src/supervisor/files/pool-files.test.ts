@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ArchiveMethods, hostUidOf, TASK_UID, TreePage, WithBody } from '@drvs/contracts';
+import { ArchiveMethods, DrvsError, hostUidOf, TASK_UID, TreePage, WithBody } from '@drvs/contracts';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import * as fc from 'fast-check';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
@@ -148,6 +148,24 @@ describe('the file API', () => {
     lab.sh(`mv a ./$'-a\\xff\\n'; ln -s ${root}/host ./-a*/b; chmod 0 ./-a*/b`);
     await lab.call('file.remove', { path: '/home/-a\uefff\n', recursive: true });
     expect([fs.readdirSync(lab.home), fs.readdirSync(join(root, 'host'))]).toEqual([[], ['secret']]);
+  });
+
+  test.each([
+    ['Timeout', 'first second'],
+    ['NodeUnreachable', 'first second'],
+    ['NotAllowed', 'NotAllowed'],
+  ])('an input file whose second read fails with %s gives "%s"', async (code, expected) => {
+    const [content, failures] = [Buffer.from('first second'), [new DrvsError(code, 'it is away')]];
+    async function agent(_name, { method, params }) {
+      if (method !== 'file.read') throw new DrvsError('NotFound', 'this agent only reads');
+      if (params.offset > 0 && failures.length > 0) throw failures.pop();
+      return { result: {}, body: content.subarray(params.offset, params.offset + 6) };
+    }
+    const { folder, linux } = new Drvm();
+    const files = new PoolFiles({ folder, linux: { ...linux, accounts: 'personal' }, agent });
+    const result = await text(await files.openInput('/home/ana/input')).catch((error) => error.code);
+    files.close();
+    expect(result).toBe(expected);
   });
 
   describe('with pieces of uploads in progress at once', () => {

@@ -4,10 +4,12 @@ import { randomUUID } from 'node:crypto';
 import { lstat, readdir, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   capabilitiesOf,
   type DiskCounters,
   DrvsError,
+  type ErrorCode,
   type FileStat,
   type HomeMeasurement,
   hostUidOf,
@@ -41,6 +43,8 @@ const SWEEP_EVERY_MS = 10 * 60_000;
 /** The sticky bit marks an upload as temporary. */
 const TEMPORARY = 0o1000;
 const INPUT_PIECE_BYTES = 65_536;
+const INPUT_RETRY_MS = 1_000;
+const OUTAGES: readonly ErrorCode[] = ['Timeout', 'NodeUnreachable'];
 /** Uploads rely this long on a reading of the pool's free space. */
 const ROOM_KNOWN_MS = 100;
 
@@ -217,16 +221,25 @@ export class PoolFiles {
     }
   }
 
-  /** A regular file, for a task's standard input. With the shared account, it stays readable if it is removed meanwhile. */
+  /**
+   * A regular file, for a task's standard input. With the shared account, it stays readable if it is removed meanwhile.
+   * Once it is open, a read waits while the pool or the agent is away, as the task's own read of the file would.
+   */
   async openInput(
     path: string,
     { start = 0, uid }: { start?: number; uid?: number } = {},
   ): Promise<Readable> {
     const file = await (this.#personal ? this.#inputByName(path, uid) : this.#openedInput(path));
     let offset = start;
+    const readNext = (): Promise<Uint8Array> =>
+      file.read(offset).catch(async (error: unknown) => {
+        if (input.destroyed || !OUTAGES.includes(DrvsError.from(error).code)) throw error;
+        await sleep(INPUT_RETRY_MS, undefined, { ref: false });
+        return readNext();
+      });
     const input: Readable = new Readable({
       read: () =>
-        file.read(offset).then(
+        readNext().then(
           (bytes) => {
             offset += bytes.length;
             input.push(bytes.length > 0 ? bytes : null);
