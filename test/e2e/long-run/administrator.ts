@@ -33,7 +33,10 @@ const pidOf = async (part) => (await stack.parts()).find(({ name }) => name === 
 export async function startSite() {
   host = mkdtempSync(join(tmpdir(), 'drvs-host-'));
   // The gateway must return on the same port.
-  return startLinuxStack(2, { DRVS_SSH_PORT: String(await freePort()), ...standInHealth(host) });
+  const site = await startLinuxStack(2, { DRVS_SSH_PORT: String(await freePort()), ...standInHealth(host) });
+  // The default of a real site, with which a failed health check cordons its node.
+  await site.rest('PUT', 'failures/settings', { mode: 'manual' });
+  return site;
 }
 
 export const removeHostFiles = () => rmSync(host, { recursive: true });
