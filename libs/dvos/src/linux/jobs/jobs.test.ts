@@ -957,6 +957,21 @@ describe('with partitions', () => {
     },
   );
 
+  test.each(['-p third', '-p all -w n3', '-p all -C ssd'])(
+    'a job with %s waits for a slice that a drain has removed from the peers, but not yet parked',
+    async (line) => {
+      setPolicy({ partitions: [cpu, { name: 'third', nodes: ['n3'] }, { name: 'all' }] });
+      linux.nodes.push({ name: 'n3', features: ['ssd'] });
+      const job = await sbatch(line);
+      await waits(job, 'ReqNodeNotAvail');
+      await expect(sbatch('-p cpu --mem=9G')).rejects.toThrow('configuration is not available');
+      nodes.push('n3');
+      await primary.system.parts.nodes.join(2);
+      primary.jobs.wake();
+      expect(await placeOf(job)).toContain('n3');
+    },
+  );
+
   test('a job of two nodes starts in no partition of one node', async () => {
     setPolicy({ partitions: [cpu, big, { name: 'all' }, { name: 'typo', nodes: ['m1'] }] });
     expect(await placeOf(await sbatch('-p big,all -N 2'))).toBe('all n1,n2');

@@ -4,7 +4,7 @@ import { treeOf } from '../accounting/project-index.js';
 import { JobError } from '../job-error.js';
 import { qosOf, type Submission } from '../records/job-record.js';
 import { barrierOf, INVALID_NODE_COUNT } from './barriers.js';
-import { type CapacityDeps, jobSlices, largestSliceCpus, misfitOf } from './capacity.js';
+import { type CapacityDeps, jobSlices, largestSliceCpus, misfitOf, unsizedNodesOf } from './capacity.js';
 import { countGpuTypes, detectedGpusOf } from './gpu-types.js';
 import { NodeRules, nodesMeeting, queueNodesOf } from './node-rules.js';
 import { admits, onlyFor, partitionsOf, partitionsOfJob, policyOf, qosNamed } from './partitions.js';
@@ -97,7 +97,8 @@ function admitTo(
     throw new JobError(INVALID_NODE_COUNT, {
       hint: `The job needs ${request.minParts} nodes, and the partition ${partition.name} has ${nodeCount}. See sinfo -s.`,
     });
-  const misfit = misfitOf(deps, scratch, request);
+  const mayFitLater = unsizedNodesOf(deps).some((node) => !request.excludedNodes?.includes(node));
+  const misfit = !mayFitLater && misfitOf(deps, scratch, request);
   if (misfit) throw misfit;
   const sliceCpus = largestSliceCpus(jobSlices(deps), request);
   requireWithinPolicy(policy, demandOf({}, submission, sliceCpus, partition.name));

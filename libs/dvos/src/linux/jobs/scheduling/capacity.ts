@@ -173,10 +173,21 @@ function afterRestore({ spec }: Parts<'spec'>, now: readonly Ceiling[]): Ceiling
   return slices.filter(({ memoryMiB }) => memoryMiB > 0);
 }
 
-/** The nodes of the DRVM's slices, parked ones included. */
-export function nodeNamesOf({ peers, spec }: Parts<'peers' | 'spec'>): string[] {
-  const parked = (spec().linux?.drained ?? []).flatMap(({ node, nowOn }) => (nowOn === '' ? node : []));
-  return [...new Set([...peers.all().map(({ nodeName }) => nodeName), ...parked])];
+/** The nodes whose slices are neither peers nor drained, so that their size is unknown: they are leaving, arriving or fenced. */
+export function unsizedNodesOf({ peers, spec }: Parts<'peers' | 'spec'>): string[] {
+  const { nodes = [], drained = [] } = spec().linux ?? {};
+  const sized = new Set([...peers.all().map(({ nodeName }) => nodeName), ...drained.map(({ node }) => node)]);
+  return nodes.flatMap(({ name }) => (sized.has(name) ? [] : name));
+}
+
+/** The nodes of the DRVM's slices, also of those that are parked, leaving or arriving. A fenced node has none. */
+export function nodeNamesOf(deps: Parts<'peers' | 'spec'>): string[] {
+  const { linux, definition } = deps.spec();
+  const parked = (linux?.drained ?? []).flatMap(({ node, nowOn }) => (nowOn === '' ? node : []));
+  const moving = unsizedNodesOf(deps).filter(
+    (name) => !definition?.parked?.some(({ nodeName }) => nodeName === name),
+  );
+  return [...new Set([...deps.peers.all().map(({ nodeName }) => nodeName), ...parked, ...moving])];
 }
 
 /** A slice that does not respond may be large enough. @returns why a request can never start, and the remedy */

@@ -29,11 +29,15 @@ type TaskRuleDeps = RuleDeps & {
 
 const MAX_LISTED_FEATURES = 40;
 
-/** The nodes of the DRVM's slices, and those that a drain has taken slices from. */
+/** The nodes of the DRVM's slices in any state, and those that a drain has taken slices from. */
 export function queueNodesOf({ spec, peers }: RuleDeps): QueueNode[] {
   const { nodes = [], drained = [] } = spec().linux ?? {};
   const known = new Map(nodes.map((node) => [node.name, node]));
-  const names = new Set([...peers.all().map(({ nodeName }) => nodeName), ...drained.map(({ node }) => node)]);
+  const names = new Set([
+    ...peers.all().map(({ nodeName }) => nodeName),
+    ...drained.map(({ node }) => node),
+    ...known.keys(),
+  ]);
   return [...names].map((name) => known.get(name) ?? { name, features: [] });
 }
 

@@ -7,7 +7,14 @@ import { treeOf } from '../accounting/project-index.js';
 import type { JobDeps } from '../job-deps.js';
 import { isDisplaced, type Job, leftMsOf, qosOf, type Submission } from '../records/job-record.js';
 import { heldPartsOf } from '../running/job-tasks.js';
-import { type CapacityDeps, type JobSlice, jobSlices, misfitOf, nodeNamesOf } from './capacity.js';
+import {
+  type CapacityDeps,
+  type JobSlice,
+  jobSlices,
+  misfitOf,
+  nodeNamesOf,
+  unsizedNodesOf,
+} from './capacity.js';
 import { nodesDueBefore } from './maintenance.js';
 import { offersOf } from './node-offers.js';
 import { NodeRules } from './node-rules.js';
@@ -137,7 +144,10 @@ export class Prospects {
       );
     if (placeJob(allowed, nodes))
       return this.#afterFailures(job, job.run ? allowed : this.#narrowed(allowed));
-    const lacksNodes = nodes.length < deps.peers.all().length || drained !== undefined || due.length > 0;
+    const lacksNodes =
+      nodes.length < deps.peers.all().length + unsizedNodesOf(deps).length ||
+      drained !== undefined ||
+      due.length > 0;
     if (lacksNodes) return { obstacle: { reason: 'ReqNodeNotAvail', lacksResources: true } };
     const misfit = misfitOf(deps, scratch, asked, this.slices);
     if (misfit)
