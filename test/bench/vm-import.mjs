@@ -58,6 +58,8 @@ async function compareImport(subformat, port) {
 async function compareCopies() {
   const size = '--tenant fisica --dvos vm --cpu 1 --memory 512Mi';
   await drvs(`drvm create lab ${size}`);
+  // A command waits for the guest's boot.
+  await stack.drvs('run', 'lab', 'true');
   await drvs('image capture prepared lab');
   await drvs('drvm stop lab --force');
   await drvs('drvm delete lab --yes');

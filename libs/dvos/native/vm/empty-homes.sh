@@ -5,7 +5,12 @@
 set -eu
 export PATH="$PATH:/usr/sbin:/sbin" LC_ALL=C EXT2FS_NO_MTAB_OK=1
 work=$(mktemp -d "$1.XXXXXX")
-trap 'rm -rf "$work"' EXIT
+# Most steps fail without a message.
+finish() {
+  [ "$1" = 0 ] || echo 'the homes could not be removed from the copy of the disk; if the guest is booting, try again once it has booted' >&2
+  rm -rf "$work"
+}
+trap 'finish $?' EXIT
 cd "$work"
 
 # Reads debugfs commands from standard input.
