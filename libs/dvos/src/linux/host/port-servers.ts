@@ -14,7 +14,7 @@ const servedPorts = (table: string): number[] =>
     LOOPBACK.test(local!) ? [] : Number.parseInt(port!, 16),
   );
 
-async function readNetworkFiles(pid: number, names: readonly string[]): Promise<string> {
+export async function readNetworkFiles(pid: number, names: readonly string[]): Promise<string> {
   const texts = names.map((name) => readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => ''));
   return (await Promise.all(texts)).join('\n');
 }

@@ -6,6 +6,7 @@ import { connectedOutside, externalPeers } from '../../../host/network/external-
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
 import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
+import { readNetworkFiles } from '../port-servers.js';
 import { mib } from './checkpoint-store.js';
 import { MAX_DELETED_FILE_BYTES } from './criu-programs.js';
 import { distinctFiles } from './file-identity.js';
@@ -155,8 +156,7 @@ export async function hiddenLockObstacle(
  * A closed socket is in use until it has delivered its data and its end.
  */
 export async function tcpTableOf(pid: number): Promise<string> {
-  const read = (name: string): Promise<string> =>
-    readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '');
+  const read = (name: string): Promise<string> => readNetworkFiles(pid, [name]);
   const tables = await Promise.all(
     ['', '6'].map(async (family) =>
       /^TCP6?: inuse 0\b/m.test(await read(`sockstat${family}`)) ? '' : read(`tcp${family}`),
