@@ -206,7 +206,7 @@ while not os.path.exists('shared.end'): time.sleep(0.1)`;
       expect(await site.rest('GET', `drvms/lab/processes/${reader.pid}/wait`)).toMatchObject({ exitCode: 0 });
       const { items } = await site.rest('GET', 'events?order=newest&limit=30');
       // The events say why a task has ended.
-      expect([await isAlive(), items.map(({ text }) => text)]).toEqual([true, expect.anything()]);
+      expect((await isAlive()) || items.map(({ text }) => text)).toBe(true);
     });
 
     test('a node without the pool, or with another or a copy, takes no tasks and writes nothing there', async () => {
