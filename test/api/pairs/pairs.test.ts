@@ -229,8 +229,7 @@ async function repair(state) {
   await site.idle();
   if (run.lost && run.resize && (await site.ended(run.resize)).state !== 'succeeded')
     site.size.memoryMiB = 6000;
-  for (const name of site.agents.keys())
-    if (name !== run.lost) await site.succeeds(post(`nodes/${name}/restore`, { mode: 'return' }));
+  await site.restoreNodes([...site.agents.keys()].filter((name) => name !== run.lost));
   if (run.lost) {
     if (state !== 'suspended')
       await site.unparking(

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { DrvsError, withBody } from '@drvs/contracts';
 import { expect } from '@jest/globals';
 import { UnparkLoop } from '../../../apps/api/src/orchestration/plans/unpark-loop.js';
+import { LedgerSession } from '../../../apps/api/src/platform/background-jobs/ledger-session.js';
 import { preparePostgres } from '../../../apps/cli/src/stack/postgres.js';
 import type { AgentPeer } from '../../support/agent-peer.js';
 import { startApi, type TestApi } from '../../support/api.js';
@@ -123,6 +124,16 @@ export class Site {
       return condition();
     };
     return until(what, check, WAIT_MS);
+  }
+
+  /** Holds the lock of the loop that unparks slices, because a restore is refused while a plan of that loop runs. */
+  async restoreNodes(names: string[]) {
+    const session = this.api.app.get(LedgerSession, { strict: false });
+    await until('the lock of the loop that unparks slices', () => session.tryLock('unpark'), WAIT_MS);
+    await this.idle();
+    for (const name of names)
+      await this.succeeds(this.rest('POST', `nodes/${name}/restore`, { mode: 'return' }));
+    await session.unlock('unpark');
   }
 
   async create(name, size) {
