@@ -11,6 +11,7 @@ import { standInHealth } from '../../support/stand-in-reboot.mjs';
 import { closeSessions, expectSessions, NODES, openSessions } from '../busy-site/site.js';
 import { attempt, rest, SLOW_MS, stack } from '../interactive/site.js';
 import { drvs } from '../people/lab.js';
+import { isBackup, operationsInProgress } from './backups.js';
 import { duringFault } from './faults.js';
 import { PARTITIONS } from './people.js';
 import { untilServiceResponds } from './service.js';
@@ -60,27 +61,25 @@ export async function addLender() {
   await drvs('job policy idle --lend-idle 100s');
 }
 
-/** How many saved jobs were seen, by cause. */
+/** How many jobs were seen to be saved during each action. */
 export const saves = { byDrain: 0, byRecall: 0, byReservation: 0 };
 const isSaved = ({ reason }) => reason === 'JobSaved';
-const countSaved = async () =>
-  (await rest('GET', 'drvms/lab/jobs?phase=active')).items.filter(isSaved).length;
+const savedJobs = async () =>
+  new Set(
+    (await rest('GET', 'drvms/lab/jobs?phase=active')).items.filter(isSaved).map(({ number }) => number),
+  );
 
 async function drain(node, maintain) {
+  const savedBefore = await savedJobs();
   await drvs(`node drain ${node} --then save`);
-  saves.byDrain += await countSaved();
+  saves.byDrain += (await savedJobs()).difference(savedBefore).size;
   await maintain();
   await expectSessions();
   await drvs(`node restore ${node}`);
 }
 
 const untilNodesAreLeftAlone = () =>
-  until('only backups are in progress', async () => {
-    const open = await Promise.all(
-      ['queued', 'running'].map((state) => stack.list(`operations?state=${state}`)),
-    );
-    return open.flat().every(({ kind }) => kind.includes('backup'));
-  });
+  until('only backups are in progress', async () => (await operationsInProgress()).every(isBackup));
 
 /** Nobody may notice these. */
 export const ROUTINE = {
@@ -105,6 +104,7 @@ export const ROUTINE = {
     if (wasSaved) saves.byRecall++;
   },
   async reservation(_node, person) {
+    const savedBefore = await savedJobs();
     await drvs(
       `reservation set lab workshop --start now --length 30m --cpus 1 --memory ${RESERVED_MIB}Mi --users ${person.name}`,
     );
@@ -113,7 +113,7 @@ export const ROUTINE = {
       'the reservation’s job ends',
       async () => (await rest('GET', `drvms/lab/jobs/${id}`)).endedAt,
     );
-    saves.byReservation += await countSaved();
+    saves.byReservation += (await savedJobs()).difference(savedBefore).size;
     await drvs('reservation remove lab workshop');
   },
   async 'bad node'(node) {

@@ -17,13 +17,15 @@ export async function backUp(people) {
   if (!isDone) await eventually('the unacknowledged backup ends', isNoneInProgress, SLOW_MS);
 }
 
-async function isNoneInProgress() {
-  for (const state of ['queued', 'running']) {
-    const operations = await stack.list(`operations?drvm=lab&state=${state}`);
-    if (operations.some(({ kind }) => kind.includes('backup'))) return false;
-  }
-  return true;
-}
+export const isBackup = ({ kind }) => kind.includes('backup');
+
+/** Asks for the queued ones first, so that one that starts meanwhile is not missed. */
+export const operationsInProgress = async () => [
+  ...(await stack.list('operations?state=queued')),
+  ...(await stack.list('operations?state=running')),
+];
+
+const isNoneInProgress = async () => !(await operationsInProgress()).some(isBackup);
 
 /** Restores a backup in place, and looks for its files. */
 export async function expectRestored({ id, files }) {
