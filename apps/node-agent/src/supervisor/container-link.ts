@@ -12,7 +12,7 @@ import type { z } from 'zod';
 
 export type ContainerStatus = z.infer<(typeof ContainerMethods)['container.status']['result']>;
 
-const STATUS_TIMEOUT_MS = 10_000;
+export const STATUS_TIMEOUT_MS = 10_000;
 
 export interface LinkHooks {
   instrument: RpcHandler;

@@ -11,7 +11,7 @@ import {
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { isAlive, readStat } from '@drvs/dvos/host';
 import type { Confinement } from './confinement.js';
-import type { ContainerStatus } from './container-link.js';
+import { type ContainerStatus, STATUS_TIMEOUT_MS } from './container-link.js';
 import { trimLog } from './container-log.js';
 import { type ContainerProcess, POLL_MS, type Running } from './container-process.js';
 import type { DrvmStore, Place } from './drvm-store.js';
@@ -198,14 +198,14 @@ export class ContainerWatch {
   async #monitor(running: Running, aborted: AbortSignal): Promise<Localizable> {
     const place = this.store.place() as Place;
     const memoryKills = this.confinement.processGroup()?.usage().memoryKills ?? 0;
-    let respondedAt = performance.now();
-    let busyAt = respondedAt;
+    let [silentMs, idleMs] = [0, 0];
     let wake: () => void = () => {};
     this.note(running.status as ContainerStatus);
     await this.owner.applySpec(running, place);
     this.#settleWaiters(null);
     running.link?.peer.onClosed(() => wake());
     while (!aborted.aborted) {
+      const beganAt = performance.now();
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, STATUS_EVERY_MS);
         wake = () => {
@@ -224,14 +224,15 @@ export class ContainerWatch {
           running.link.peer.onClosed(() => wake());
         }
         running.status = await running.link.status();
-        respondedAt = performance.now();
+        [silentMs, idleMs] = [0, 0];
         this.note(running.status);
         await this.owner.applySpec(running, place);
       } catch (error) {
-        const silentMs = performance.now() - respondedAt;
+        // If a poll took longer than its limit, the agent itself was stalled, and the response may be waiting unread.
+        const pollMs = Math.min(performance.now() - beganAt, STATUS_EVERY_MS + STATUS_TIMEOUT_MS);
         const stat = readStat(running.process.pid);
-        if (stat?.state === 'R' || stat?.state === 'D') busyAt = performance.now();
-        const idleMs = Math.min(silentMs, performance.now() - busyAt);
+        silentMs += pollMs;
+        idleMs = stat?.state === 'R' || stat?.state === 'D' ? 0 : idleMs + pollMs;
         if (idleMs > HUNG_AFTER_MS || silentMs > BUSY_HUNG_AFTER_MS) {
           await this.process.kill(running);
           return msg`it did not respond for ${Math.round(silentMs / 1_000)} s (${messageOf(error)}) and was killed`;
