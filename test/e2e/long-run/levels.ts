@@ -18,6 +18,8 @@ const LIVE_SLACK_MIB = 16;
 const COUNT_SLACK = { descriptors: 8, processes: 4 };
 /** The output of the last 1,000 tasks, the scripts of the queue's history, and one link for each change of the primary. */
 const HISTORY = /^drvms\/[^/]+\/state\/(output|jobs|primary)\//;
+/** The first move of a scratch disk creates this folder, which may be after the warm-up. The files in it count. */
+const SCRATCH_FOLDER = /^drvms\/[^/]+\/scratch$/;
 
 /** @returns undefined if the process has ended */
 function ofProcess(read) {
@@ -68,7 +70,8 @@ export async function measureLevels() {
   count('namespaces', namespaces.size);
 
   const pool = join(stack.data, 'pool');
-  for (const path of globSync('**/{*,.*}', { cwd: pool }).filter((path) => !HISTORY.test(path)))
+  const isCounted = (path) => !HISTORY.test(path) && !SCRATCH_FOLDER.test(path);
+  for (const path of globSync('**/{*,.*}', { cwd: pool }).filter(isCounted))
     count(
       `files in the pool's ${named(dirname(path))
         .split('/')
