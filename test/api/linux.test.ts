@@ -75,6 +75,8 @@ const FULL_QUEUE = {
   },
   'job.save'({ job }) {
     const saved = tasks.find((each) => each.job === job);
+    // Unlike a refusal by CRIU, this does not pin the task.
+    if (saved.saveError) throw new DrvsError('StateConflict', saved.saveError);
     saved.pinned = saved.refusal;
     if (saved.refusal) throw new DrvsError('StateConflict', saved.refusal);
     disturbed.push(job);
@@ -780,7 +782,7 @@ describe('on a full cluster', () => {
     'a maintenance saves jobs, and stops when a save or a resume fails',
     async () => {
       await fill();
-      tasks = [task(1, 'n1', { job: 7, refusal: 'the pool is full' }), task(2, 'n2', { job: 8 })];
+      tasks = [task(1, 'n1', { job: 7, saveError: 'the pool is full' }), task(2, 'n2', { job: 8 })];
       expect(await rest('POST', 'nodes/n1/drain-preview', { saveJobs: true })).toMatchObject({
         isComplete: true,
         // The parking, and the dump and trial restore of one small task.
@@ -791,7 +793,7 @@ describe('on a full cluster', () => {
       tasks.push(task(3, 'n1', { isEnding: true }));
       const failed = await maintain({ nodes: ['n1', 'n2'], work: { kind: 'none' } });
       expect(failed.error.message).toContain('the pool is full');
-      Object.assign(tasks[0], { refusal: undefined, detail: 'libm.so has changed' });
+      Object.assign(tasks[0], { saveError: undefined, detail: 'libm.so has changed' });
       const { error } = await ended(await rest('POST', `operations/${failed.id}/retry`));
       expect([error.message, disturbed]).toEqual(['job 7 of lab did not resume: libm.so has changed', [7]]);
     },
